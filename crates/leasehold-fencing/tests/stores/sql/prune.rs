@@ -8,7 +8,7 @@ use sqlx::{AssertSqlSafe, Executor, FromRow, Pool, Row as _, raw_sql};
 use crate::support::databases;
 use crate::support::fence_check::on_each_server;
 use crate::support::released::Released as _;
-use crate::support::released_routines::ReleasedRoutine as _;
+use crate::support::released_routines::{RELEASES, ReleasedRoutines as _};
 use crate::support::tokens::token;
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -264,12 +264,33 @@ async fn scoped_floors_of_0_5_still_apply() {
 }
 
 #[tokio::test]
-async fn fence_check_of_0_5_honours_the_current_floors() {
-    on_each_server!(|pool| {
-        pool.install_released_routine().await;
-        let fence = SqlFence::new("orders");
-        fence.claim(&pool, &token("orders:1", PRUNED, 1)).await.unwrap();
-        assert_eq!(fence.prune(&pool, DAY).await.unwrap(), 1);
-        assert_floor_covers_only_its_scope(&pool).await;
-    });
+async fn released_fence_check_honours_the_current_floors() {
+    for release in RELEASES {
+        on_each_server!(|pool| {
+            pool.install_routines_of(release).await;
+            let fence = SqlFence::new("orders");
+            fence.claim(&pool, &token("orders:1", PRUNED, 1)).await.unwrap();
+            assert_eq!(fence.prune(&pool, DAY).await.unwrap(), 1);
+            assert_floor_covers_only_its_scope(&pool).await;
+        });
+    }
+}
+
+#[tokio::test]
+async fn floors_of_the_released_fence_prune_still_apply() {
+    // 0.5.0 has no `fence_prune`.
+    for release in &RELEASES[1..] {
+        on_each_server!(|pool| {
+            let fence = SqlFence::new("orders");
+            fence.claim(&pool, &token("orders:1", PRUNED, 1)).await.unwrap();
+            SqlFence::new("outbox").claim(&pool, &token("outbox:1", PRUNED - 10, 1)).await.unwrap();
+            pool.install_routines_of(release).await;
+            assert_eq!(prune_in_sql(&pool, Some("orders"), 1).await, 1);
+            assert_eq!(prune_in_sql(&pool, None, 1).await, 1);
+
+            fence.migrate_strict(&pool).await.unwrap();
+            assert!(!accepts(&pool, &token("invoices:1", PRUNED - 10, 1)).await);
+            assert_floor_covers_only_its_scope(&pool).await;
+        });
+    }
 }

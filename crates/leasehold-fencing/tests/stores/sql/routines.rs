@@ -10,7 +10,7 @@ use sqlx::{AssertSqlSafe, Executor, MySqlPool, Pool, query_scalar, raw_sql};
 
 use crate::support::databases;
 use crate::support::fence_check::{FenceCheck as _, on_each_server};
-use crate::support::released_routines::ReleasedRoutine as _;
+use crate::support::released_routines::{RELEASES, ReleasedRoutines as _, V0_5};
 use crate::support::tokens::{token, unique_name};
 use crate::support::warnings::Warnings;
 
@@ -69,7 +69,7 @@ async fn upgrade_keeps_the_grants_in_postgres() {
         .execute(&admin)
         .await
         .unwrap();
-    admin.install_released_routine().await;
+    admin.install_routines_of(&V0_5).await;
     let setup = "GRANT SELECT, INSERT, UPDATE ON fence_mark TO {role}; GRANT EXECUTE ON FUNCTION fence_check TO {role}";
     assert!(upgrade(&admin, &databases::connect_as_new_role(&admin, setup).await).await);
     let is_public = "SELECT has_function_privilege('public', 'fence_check(text)', 'EXECUTE')";
@@ -79,7 +79,7 @@ async fn upgrade_keeps_the_grants_in_postgres() {
 #[tokio::test]
 async fn upgrade_keeps_the_grants_in_mariadb_and_is_left_to_the_user_in_mysql() {
     for (admin, _database) in databases::mariadb_and_mysql().await {
-        admin.install_released_routine().await;
+        admin.install_routines_of(&V0_5).await;
         let user = unique_name("user").replace('-', "_");
         let setup = format!(
             "CREATE USER {user}@localhost; GRANT SELECT, INSERT, UPDATE ON fence_mark TO {user}@localhost; \
@@ -179,8 +179,10 @@ where
 
 #[tokio::test]
 async fn holders_exclude_each_other_during_an_upgrade() {
-    on_each_server!(|pool| {
-        pool.install_released_routine().await;
-        append_during_an_upgrade(&pool).await;
-    });
+    for release in RELEASES {
+        on_each_server!(|pool| {
+            pool.install_routines_of(release).await;
+            append_during_an_upgrade(&pool).await;
+        });
+    }
 }

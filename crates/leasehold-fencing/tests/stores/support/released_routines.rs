@@ -1,37 +1,74 @@
-//! The `fence_check` routines of release 0.5.0, copied from its `migrations` folder. Do not change them.
+//! The SQL routines of each release since 0.5.0, copied from its `migrations` folder. Do not change them.
 
 use sqlx::{AssertSqlSafe, MySqlPool, PgPool, query_scalar, raw_sql};
 
-const POSTGRES: &str = include_str!("released/0.5.0/postgres_fence_check.sql");
-const MYSQL: &str = include_str!("released/0.5.0/mysql_fence_check.sql");
-
-pub(crate) trait ReleasedRoutine {
-    /// Replaces the installed routines with the `fence_check` of 0.5.0.
-    async fn install_released_routine(&self);
+/// The files with which a release installs its routines.
+pub(crate) struct Release {
+    version: &'static str,
+    postgres: &'static str,
+    mysql: &'static [&'static str],
 }
 
-impl ReleasedRoutine for PgPool {
-    async fn install_released_routine(&self) {
+/// Version 1 of `fence_check`.
+pub(crate) const V0_5: Release = Release {
+    version: "0.5.0",
+    postgres: include_str!("released/0.5.0/postgres_fence_check.sql"),
+    mysql: &[include_str!("released/0.5.0/mysql_fence_check.sql")],
+};
+
+/// Version 2 of `fence_check`, and the first `fence_prune`.
+const V0_6: Release = Release {
+    version: "0.6.0",
+    postgres: include_str!("released/0.6.0/postgres_fence_check.sql"),
+    mysql: &[
+        include_str!("released/0.6.0/mysql_fence_check.sql"),
+        include_str!("released/0.6.0/mysql_fence_prune.sql"),
+    ],
+};
+
+/// Each release that changed a routine, oldest first. Entries are only ever added.
+pub(crate) const RELEASES: &[Release] = &[V0_5, V0_6];
+
+pub(crate) trait ReleasedRoutines {
+    /// Replaces the installed routines with those of `release`.
+    async fn install_routines_of(&self, release: &Release);
+}
+
+impl ReleasedRoutines for PgPool {
+    async fn install_routines_of(&self, release: &Release) {
+        println!("with the routines of {}", release.version);
         let all = "SELECT string_agg(proname, ', ') FROM pg_proc WHERE starts_with(proname, 'fence_')";
         let names: String = query_scalar(all).fetch_one(self).await.unwrap();
         raw_sql(AssertSqlSafe(format!("DROP FUNCTION {names}"))).execute(self).await.unwrap();
-        raw_sql(POSTGRES).execute(self).await.unwrap();
+        raw_sql(release.postgres).execute(self).await.unwrap();
     }
 }
 
-impl ReleasedRoutine for MySqlPool {
-    async fn install_released_routine(&self) {
+impl ReleasedRoutines for MySqlPool {
+    async fn install_routines_of(&self, release: &Release) {
+        println!("with the routines of {}", release.version);
         raw_sql("DROP PROCEDURE fence_check; DROP PROCEDURE IF EXISTS fence_prune")
             .execute(self)
             .await
             .unwrap();
-        raw_sql(MYSQL).execute(self).await.unwrap();
+        for &file in release.mysql {
+            raw_sql(file).execute(self).await.unwrap();
+        }
     }
 }
 
 #[test]
 fn released_routines_are_intact() {
-    let sha1 = |text: &str| sha1_smol::Sha1::from(text).digest().to_string();
-    assert_eq!(sha1(POSTGRES), "e6d599411014f9e834a5d0eef70d0c151e605b7d");
-    assert_eq!(sha1(MYSQL), "ed8860073ea83169b424843d4037471b62810798");
+    let files = RELEASES.iter().flat_map(|release| [&release.postgres].into_iter().chain(release.mysql));
+    let digests: Vec<_> = files.map(|file| sha1_smol::Sha1::from(file).digest().to_string()).collect();
+    let expected = [
+        // 0.5.0
+        "e6d599411014f9e834a5d0eef70d0c151e605b7d",
+        "ed8860073ea83169b424843d4037471b62810798",
+        // 0.6.0
+        "32f517882ff7c09a7c50a65d8f872a517cfb9dbd",
+        "f7f0d13f3a08207ef0e7bef6f79efbf8ff775fef",
+        "320baa47a23b4bff7cd01304e56e23bce781298d",
+    ];
+    assert_eq!(digests, expected);
 }
