@@ -20,7 +20,11 @@ struct Job {
 
 impl Job {
     async fn per_release(test: impl AsyncFn(Self)) {
-        Pair::each_of(Snapshot::since("0.4.0"), async |Pair { old, new, .. }| {
+        Self::since("0.4.0", test).await;
+    }
+
+    async fn since(version: &str, test: impl AsyncFn(Self)) {
+        Pair::each_of(Snapshot::since(version), async |Pair { old, new, .. }| {
             test(Self { old, resource: Resource::lock("job"), lock: new.lock("job").unwrap() }).await;
         })
         .await;
@@ -172,6 +176,40 @@ async fn the_old_client_reads_a_granted_retry_and_makes_one_attempt() {
         assert!(job.lock.retry_job(None).await.unwrap().is_some());
         old_slot.by_loop = true;
         job.old_close(&old_slot).await;
+        let status = job.status().await;
+        assert_eq!((status.is_failed(), status.lost_runs()), (false, 1));
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn each_version_continues_the_count_after_a_retry_that_the_other_has_granted() {
+    Job::since("0.6.0", async |mut job| {
+        let (old_slot, slot) = night(1, 1);
+        let first = job.old_start(&old_slot).await.attempt();
+        job.old.fail(&job.resource, &old_slot, &first, "old", None).await;
+        assert_eq!(job.old.granted_retry(&job.resource, &first).await, None);
+        assert!(job.lock.retry_job(None).await.unwrap().is_some());
+        assert_eq!(job.old.granted_retry(&job.resource, &first).await, Some(1));
+        assert_eq!(job.old_start(&old_slot).await.attempt().number, 2);
+        assert_eq!(refusal(&job.lock, &slot).await, ErrorKind::Exhausted);
+
+        // That attempt has reported no result.
+        let second = job.old.records(&job.resource, &old_slot).await.job.running.unwrap();
+        assert_eq!(job.old.retry(&job.resource, &second).await, Some(2));
+        assert_eq!(job.status().await.last_failure().unwrap().attempt().number(), 2);
+        let (guard, open, attempt) = start(&job.lock, &slot).await;
+        assert_eq!(attempt.number(), 3);
+        open.record_failure(&attempt, "new", None).await.unwrap();
+        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+
+        // A repeated request grants no second attempt.
+        assert_eq!(job.old.retry(&job.resource, &second).await, None);
+        assert_eq!(refusal(&job.lock, &slot).await, ErrorKind::Exhausted);
+
+        let third = job.old.records(&job.resource, &old_slot).await.job.failure.unwrap();
+        assert_eq!(job.old.retry(&job.resource, &third).await, Some(3));
+        assert_eq!(close(&job.lock, &slot).await.attempt(), 4);
         let status = job.status().await;
         assert_eq!((status.is_failed(), status.lost_runs()), (false, 1));
     })

@@ -4,6 +4,7 @@ use leasehold::{ErrorKind, Evicted, Outcome};
 use leasehold_tests::{Limited, acquire_free};
 
 use crate::compat::old::{AcquireResult, Resource, WRITER};
+use crate::compat::snapshot::Snapshot;
 use crate::compat::{HOUR, Pair, finish, join, raise, spawn_waiter};
 
 #[tokio::test]
@@ -136,6 +137,37 @@ async fn raised_counter_applies_to_both_versions() {
         let raised = raise(&guard, raised + HOUR).await;
         assert!(old.inspect(&permit).await.holders.iter().any(|holder| holder.token == raised));
         assert!(old.acquire(&permit).await.1 > raised);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn old_batch_skips_shares_that_the_new_client_holds_or_awaits() {
+    Pair::each_of(Snapshot::since("0.6.0"), async |Pair { mut old, new, .. }| {
+        let [held, joined] = ["held", "joined"].map(|name| Resource::permits(name, 2, 3));
+        let (awaited, free) = (Resource::writer("awaited"), Resource::reader("free"));
+        let guard = new.semaphore("held", 3).unwrap().acquire().await.unwrap();
+        let owners = [&held, &joined, &awaited, &free].map(|resource| old.owner(resource));
+        let (token, results) = old.gather_shares(&owners, &[]).await;
+        assert_eq!(results, "nyyy");
+
+        let semaphore = new.semaphore("joined", 3).unwrap();
+        let seen = semaphore.inspect().await.unwrap();
+        assert_eq!((seen.holds()[0].permits(), seen.holds()[0].holder().token()), (2, token));
+        assert!(semaphore.no_wait().acquire_many(2).await.is_busy());
+        let permit = semaphore.no_wait().acquire().await.unwrap();
+        let read_lock = new.rw_lock("free").unwrap();
+        assert!(read_lock.no_wait().write().await.is_busy());
+        let lock = new.rw_lock("awaited").unwrap();
+        let waiter = spawn_waiter(&mut old, &awaited, async move { lock.read().await.unwrap() }).await;
+        assert_eq!(old.gather_shares(&[], &owners).await.1, "nnny");
+
+        assert!(old.release(&owners[2]).await);
+        assert!(join(waiter).await.token().sequence() > token);
+        assert!(read_lock.no_wait().write().await.unwrap().token().sequence() > token);
+        guard.confirm().await.unwrap();
+        assert_eq!(permit.release().await.unwrap(), Outcome::Released);
+        assert_eq!(old.renew(&owners[1]).await, Some(token));
     })
     .await;
 }

@@ -26,6 +26,8 @@ const RELEASES: &[(&str, &str)] = &[
     ("0.4.0", "0d5e3295871b0456a8a29ad46923240ff126b478"),
     // Commit bf77218b.
     ("0.5.0", "65282c6ac3b56fcfea9563e1b2a29697dd2dc751"),
+    // Commit 4f510e07.
+    ("0.6.0", "852d86acac94d4ff920788a6c0d4df88f4b79ba2"),
 ];
 
 const MANIFEST: &str = "SHA1SUMS";
@@ -141,7 +143,7 @@ fn save_to_scratch(name: &str, snapshot: &Snapshot) -> (PathBuf, String) {
 #[test]
 fn every_snapshot_is_listed_and_intact() {
     let sizes: Vec<_> = Snapshot::all().iter().map(|snapshot| snapshot.0.len()).collect();
-    assert_eq!(sizes[..5], [18, 23, 31, 33, 33]);
+    assert_eq!(sizes[..6], [18, 23, 31, 33, 33, 35]);
     for entry in fs::read_dir(root()).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         if name.starts_with(|first: char| first.is_ascii_digit()) {

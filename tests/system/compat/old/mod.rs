@@ -14,6 +14,7 @@ mod v0_2;
 mod v0_3;
 mod v0_4;
 mod v0_5;
+mod v0_6;
 
 use leasehold_testkit::{Admin, Reply, Server};
 

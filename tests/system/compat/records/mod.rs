@@ -1,12 +1,13 @@
 //! The records of jobs and holds that each release wrote, in `records.json` in its archive.
 //!
 //! `keys` has the command that recreates each key, `time_us` is when they were written, and `read` is how the release
-//! itself read them. These fields have the cases of `v0_3`. The objects `since_0_4` and `since_0_5` have the same
-//! fields for the cases of `v0_4` and `v0_5`. Never edit the file to make a test pass.
+//! itself read them. These fields have the cases of `v0_3`. Each object `since_0_<n>` has the same fields for the
+//! cases of `v0_<n>`. Never edit the file to make a test pass.
 
 mod v0_3;
 mod v0_4;
 mod v0_5;
+mod v0_6;
 
 use std::time::Duration;
 
@@ -22,6 +23,7 @@ const RELEASES: &[(&str, &str)] = &[
     ("0.3.0", "f0e6c9272c5f8d21ef59ff893b5ff80fd21a1354"),
     ("0.4.0", "7f0ac5b75cbfa9e6cfa7ebdf61315c8f7348be9f"),
     ("0.5.0", "f94dfeb6ccb3878a791c03bac8254a1c21c660b1"),
+    ("0.6.0", "9e49e9fa732b32114db93b6347f6c7c428da5083"),
 ];
 
 pub(crate) const FILE: &str = "records.json";
@@ -33,7 +35,11 @@ pub(crate) async fn record() -> String {
     let since_0_3 = v0_3::record().await;
     let since_0_4 = v0_4::record().await;
     let since_0_5 = v0_5::record().await;
-    format!("{{{since_0_3}, \"since_0_4\": {{{since_0_4}}}, \"since_0_5\": {{{since_0_5}}}}}\n")
+    let since_0_6 = v0_6::record().await;
+    format!(
+        "{{{since_0_3}, \"since_0_4\": {{{since_0_4}}}, \"since_0_5\": {{{since_0_5}}}, \
+         \"since_0_6\": {{{since_0_6}}}}}\n"
+    )
 }
 
 /// Reads the file of a release. Panics if it is missing or has changed.

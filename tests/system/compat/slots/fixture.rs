@@ -19,6 +19,7 @@ const RELEASES: &[(&str, &str)] = &[
     ("0.3.0", "4ab596713948f7b0d4faff289606cfcc1d562845"),
     ("0.4.0", "009c622fcb44aadf68749c9c418a122f2a32f95f"),
     ("0.5.0", "4c15784ede0ac59114b82238ec6339508b7e20f0"),
+    ("0.6.0", "79c13315feb88fc99ba8692c3fe676455602174e"),
 ];
 
 pub(crate) const FILE: &str = "slots.json";

@@ -4,6 +4,7 @@ mod jobs;
 mod records;
 
 pub(crate) use self::jobs::{JobSlot, StartReply};
+pub(super) use self::records::Attempt;
 pub(crate) use self::records::Retry;
 use super::reply::{Holder, Inspection, field, number};
 use super::{CLIENT, Keys, OldClient, Owner, RETENTION, Resource};
