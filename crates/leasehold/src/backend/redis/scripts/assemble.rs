@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use leasehold_fencing::lua::{ISSUE, RAISE};
 
-const LIBRARY: [&str; 24] = [
+const LIBRARY: [&str; 28] = [
     include_str!("lib/base.lua"),
     include_str!("lib/bounded.lua"),
     include_str!("lib/fingerprint.lua"),
@@ -28,15 +28,19 @@ const LIBRARY: [&str; 24] = [
     include_str!("lib/job_schedule.lua"),
     include_str!("lib/job_start.lua"),
     include_str!("lib/liveness.lua"),
+    include_str!("lib/lock_acquire.lua"),
+    include_str!("lib/lock_release.lua"),
     include_str!("lib/notify.lua"),
     include_str!("lib/numbers.lua"),
     include_str!("lib/queue.lua"),
     include_str!("lib/record.lua"),
     include_str!("lib/redisson.lua"),
     include_str!("lib/release.lua"),
+    include_str!("lib/shared_acquire.lua"),
     include_str!("lib/shared_grants.lua"),
     include_str!("lib/shared_hand_over.lua"),
     include_str!("lib/shared_record.lua"),
+    include_str!("lib/shared_release.lua"),
     include_str!("lib/shared_uncontended.lua"),
     include_str!("lib/success.lua"),
     include_str!("lib/token.lua"),

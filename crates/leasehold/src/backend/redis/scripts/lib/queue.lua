@@ -1,13 +1,13 @@
 -- The queue, which is a sorted set of owners scored by ticket, and the steps that both acquire scripts have in common.
 
--- Parses the arguments that lock/acquire.lua describes.
+-- Parses the arguments that lock/acquire.lua describes. Only the shared kinds have `share` and `capacity`, as strings.
 local function parse_acquire(args)
   local claim, action, ticket, check_max, max_waiters, client, mode, channel =
     string.match(args[5], '^(%S+) (%S+) (%S+) (%S+) (%S+) (%S+) (%S+) (.*)$')
   return {
     owner = args[1], lease = args[2], who = args[4], claim = claim, waits = action == 'wait',
     ticket = ticket ~= '0' and ticket, check_max = check_max, max_waiters = tonumber(max_waiters), client = client,
-    mode = mode, channel = channel,
+    mode = mode, channel = channel, until_free = args[6] == 'free', share = args[7], capacity = args[8],
     -- A minute beyond the latest liveness deadline that this request can set. It is formatted once for all its uses.
     side_key_ttl = format_int(math.ceil(check_max * 1.125) + 60300),
   }
@@ -105,7 +105,6 @@ local function queue_is_full(ctx, request, queued_ticket)
 end
 
 -- Adds the caller to the queue or refreshes its entry. A request that does not wait is not added. Returns the ticket.
---   share       '1' for an exclusive lock, else '<share>/<capacity>'
 --   stored      {ticket, entry}: what the server has for this owner. Each is false if it is missing.
 --   will_serve  whether nothing is held, so that this script goes on to serve the queue
 --   gone        nil, or waiters to remove after the first write
@@ -113,7 +112,7 @@ end
 --
 -- If the script may hand over or the caller is already queued, the first write is PEXPIRE, which a full server accepts.
 -- Otherwise it is ZADD, which a full server rejects.
-local function enqueue(ctx, request, share, stored, will_serve, gone, min_ticket)
+local function enqueue(ctx, request, stored, will_serve, gone, min_ticket)
   local extend_first = will_serve or stored.ticket
   if extend_first then
     extend_expiry(ctx.queue, request.side_key_ttl)
@@ -136,7 +135,7 @@ local function enqueue(ctx, request, share, stored, will_serve, gone, min_ticket
       extend_expiry(ctx.queue, request.side_key_ttl)
     end
   end
-  local entry = format_waiter(ctx, request, share)
+  local entry = format_waiter(ctx, request)
   if entry ~= stored.entry then
     redis.call('HSET', ctx.waiters, 'w:' .. request.owner, entry)
   end
@@ -160,7 +159,7 @@ local function append_waiter(ctx, request, remaining, is_first)
     or redis.call('ZADD', ctx.queue, 'NX', ctx.stamp, request.owner) == 0 then
     return nil
   end
-  redis.call('HSET', ctx.waiters, 'w:' .. request.owner, format_waiter(ctx, request, '1'),
+  redis.call('HSET', ctx.waiters, 'w:' .. request.owner, format_waiter(ctx, request),
     'c:' .. ctx.client, format_liveness(ctx, request, remaining))
   if is_first then
     redis.call('PEXPIRE', ctx.queue, request.side_key_ttl)

@@ -4,7 +4,7 @@
 local function parse_release(args)
   return {
     owner = args[1], tombstone_ttl = args[4] ~= '0' and args[4], target = args[5] or 'own', expected = args[6],
-    channel = args[7] ~= '' and args[7], min_hold = tonumber(args[8] or 0),
+    channel = args[7] ~= '' and args[7], min_hold = tonumber(args[8] or 0), redisson = args[9] == 'redisson',
   }
 end
 

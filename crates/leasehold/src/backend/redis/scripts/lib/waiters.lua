@@ -3,7 +3,11 @@
 --   v:<owner>  a tombstone: [<reply to a change> ]<end, us>
 --   z          when the next sweep is due
 
-local function format_waiter(ctx, request, share)
+local function format_waiter(ctx, request)
+  local share = request.until_free and '0' or '1'
+  if ctx.kind ~= 'x' then
+    share = request.share .. '/' .. request.capacity
+  end
   return request.lease .. ' ' .. request.claim .. ' ' .. ctx.kind .. ' ' .. share .. ' ' .. ctx.client
     .. ' ' .. request.who
 end
