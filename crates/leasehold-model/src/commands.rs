@@ -190,6 +190,14 @@ fn on_sorted_set(keys: &mut Keyspace, name: &str, key: &[u8], arguments: &[Bytes
             let applies = rank(&rest[1]).is_some() == (upper(option) == "XX");
             if applies { on_sorted_set(keys, name, key, rest)? } else { count(0) }
         }
+        ("ZADD", [_, _, _, _, ..]) if arguments.len().is_multiple_of(2) => {
+            let added = arguments.iter().skip(1).step_by(2).filter(|member| rank(member).is_none());
+            let added = added.collect::<std::collections::BTreeSet<_>>().len();
+            for pair in arguments.chunks(2) {
+                on_sorted_set(keys, name, key, pair)?;
+            }
+            count(added)
+        }
         ("ZADD", [score, member]) => {
             let new = (float(score)?, member.clone());
             let old_rank = rank(member);

@@ -31,6 +31,7 @@ pub(super) const DATA: &[&str] = &[
     "HSTRLEN K F",
     "HDEL K F F",
     "ZADD K I F",
+    "ZADD K 1 F 2 F",
     "ZADD K NX I F",
     "ZADD K XX I F",
     "ZADD K 1800000000000001 F",
