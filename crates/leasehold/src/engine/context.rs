@@ -53,6 +53,8 @@ pub(crate) struct Context {
     pub(super) wake_renewal: Notify,
     /// Wakes the recheck task when a timer is set earlier than it planned to wake, or waiters must rejoin a queue.
     pub(super) wake_recheck: Notify,
+    /// Wakes the join task when a group may be due earlier than it planned to wake.
+    pub(super) wake_join: Notify,
     /// Wakes the watch task when a lock must be read or untracked.
     pub(super) wake_watch: Notify,
     /// Wakes the check of shared holds when one of their records has changed.
@@ -98,6 +100,7 @@ impl Context {
             cleanup: CleanupQueue::new(jobs),
             wake_renewal: Notify::new(),
             wake_recheck: Notify::new(),
+            wake_join: Notify::new(),
             wake_watch: Notify::new(),
             wake_share_check: Notify::new(),
             watches: Mutex::default(),

@@ -17,7 +17,7 @@ use uuid::Uuid;
 use super::context::{Context, Settings};
 use super::events::{push, withdrawal, work};
 use super::state::{Lifecycle, OwnerState, Record};
-use super::tasks::{cleanup, leader_value, recheck, renewal, watch};
+use super::tasks::{cleanup, join, leader_value, recheck, renewal, watch};
 use crate::backend::api::{Backend, PushHandler};
 use crate::base::{Background, panic};
 
@@ -38,7 +38,7 @@ pub(crate) struct Driver {
 }
 
 impl Driver {
-    /// Registers the push handler, and spawns the renewal, recheck, watch and cleanup tasks.
+    /// Registers the push handler, and spawns the renewal, recheck, join, watch and cleanup tasks.
     pub(crate) fn start(
         backend: Arc<dyn Backend>,
         pushes: &PushHandler,
@@ -62,6 +62,11 @@ impl Driver {
                 let context = context.clone();
                 let stop = stop.clone();
                 async move { while panicked("recheck", recheck::run(&context, &stop)).await {} }
+            }),
+            background.spawn({
+                let context = context.clone();
+                let stop = stop.clone();
+                async move { while panicked("join", join::run(&context, &stop)).await {} }
             }),
             background.spawn({
                 let context = context.clone();

@@ -55,6 +55,10 @@ impl Lock {
     /// While more calls arrive than a lock can serve, its queue grows until the waiters reach their limits. Callers
     /// with a shorter limit than the others then always give up before their turn, so give all callers the same limit.
     ///
+    /// If hundreds of calls a second are not served, the client sends their requests in groups, which keeps the load on
+    /// the server low. A call can then end about 10 ms later than described above, or twice that if its limit is
+    /// shorter than 10 ms.
+    ///
     /// A writer, or a request for several permits, has to wait at the head of the queue until enough smaller holds have
     /// ended. If it reaches its limit there, the client remembers its place for a minute. The client's next call that
     /// has a limit and asks for the same share of that primitive starts from that place. The place is not passed on if

@@ -1,4 +1,4 @@
-//! Sends an acquire request and applies its reply, for both callers and the recheck task.
+//! Sends an acquire request and applies its reply, for callers and for the recheck and join tasks.
 //!
 //! - A *pending* owner is one that is still acquiring. Its `Stage` tells its caller's task what to do next.
 //! - A waiter *passes* if it asked for no hold and its wait is over: the lock is free, or the latch or barrier has
@@ -60,8 +60,12 @@ impl AcquireCall {
     ///
     /// Returns `None` if the owner has finished, has a result to handle, or already has a request in flight, whose
     /// reply serves just as well.
-    pub(crate) fn begin(context: &Context, owner: OwnerId, purpose: Purpose) -> Option<Self> {
-        let mut table = context.table();
+    pub(crate) fn begin(
+        context: &Context,
+        table: &mut Table,
+        owner: OwnerId,
+        purpose: Purpose,
+    ) -> Option<Self> {
         let pending = table.pending(owner.count).filter(|pending| pending.is_idle())?;
         let now = context.now();
         let first_sent = pending.begin_request(purpose, now);
@@ -70,7 +74,7 @@ impl AcquireCall {
         let mode = if purpose == Purpose::Try { Mode::Try } else { Mode::Wait(pending.ticket) };
         let spec = pending.spec.clone();
         let was_queued = pending.is_queued();
-        let liveness_interval = RecheckPolicy::of(context, &table, &spec.keys).liveness_interval();
+        let liveness_interval = RecheckPolicy::of(context, table, &spec.keys).liveness_interval();
         let ShardStatus { run_id, round_trip, .. } = context.backend.status(&spec.keys);
         Some(Self {
             owner,
@@ -88,8 +92,12 @@ impl AcquireCall {
 
     /// Sends the request. The caller must pass the result to `finish`.
     pub(crate) fn send<'a>(&'a self, context: &'a Context) -> Call<'a, Reply<AcquireReply>> {
+        context.backend.acquire(self.request(), context.settings.command_timeout)
+    }
+
+    pub(crate) fn request(&self) -> Acquire<'_> {
         let spec = &*self.spec;
-        let request = Acquire {
+        Acquire {
             keys: &spec.keys,
             share: spec.share,
             owner: self.owner,
@@ -102,8 +110,7 @@ impl AcquireCall {
             holder_info: &spec.holder_info,
             last_contact: self.last_contact,
             is_unsubscribed: self.is_unsubscribed,
-        };
-        context.backend.acquire(request, context.settings.command_timeout)
+        }
     }
 
     /// Applies the result of the request and wakes the owner's task.
@@ -111,6 +118,9 @@ impl AcquireCall {
         let keys = &self.spec.keys;
         let owner = self.owner.count;
         let mut table = context.table();
+        if table.joins.note_reply(keys, owner) {
+            context.wake_join.notify_one();
+        }
         let is_pending = table.pending(owner).is_some();
         let queue_lost =
             self.was_queued && result.as_ref().is_ok_and(|reply| shows_lost_queue(&reply.body, keys.kind()));

@@ -45,6 +45,15 @@ pub(crate) fn begin(context: &Context, owner: OwnerId) {
     context.queue_release(job);
 }
 
+/// Returns `false` if the withdrawal of `owner` need not be sent any more, usually because its grant has arrived.
+pub(crate) fn is_needed(context: &Context, owner: u64) -> bool {
+    match context.table().get(owner) {
+        Some(OwnerState::Pending(pending)) => matches!(pending.stage, Stage::Withdrawing),
+        Some(OwnerState::Abandoned(abandoned)) => !abandoned.is_offered,
+        _ => false,
+    }
+}
+
 /// Records what blocked a waiter when the server ran its withdrawal, if anything did. `sent` is when the withdrawal was
 /// sent, which is the earliest moment that `blocker` can describe.
 pub(crate) fn note_blocker(context: &Context, owner: OwnerId, blocker: Option<&Busy>, sent: Moment) {
@@ -137,6 +146,7 @@ pub(super) fn offer(context: &Context, mut table: MutexGuard<'_, Table>, owner: 
     // get its own result. `Stage::Offered` makes the waiter's caller continue under the abandoned owner's ID. The
     // recheck lets the other waiters notice if the grant expires unclaimed.
     abandoned.is_offered = true;
+    abandoned.release.may_be_grouped = false;
     let spec = abandoned.spec.clone();
     let Some(waiter) = table.newest_waiter_like(&spec) else { return release(context, table, owner) };
     timers::recheck_within(context, &mut table, &spec.keys, grant.remaining);

@@ -8,7 +8,9 @@
 //! An owner's *stage* tells its call what to do next. It is `Waiting` until there is a result to handle. A *guard* is
 //! the value through which the user has a hold. The *renewal task* renews all holds of the client in the background.
 
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use tracing::{debug, warn};
@@ -19,7 +21,7 @@ use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::{Moment, OwnerId, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::acquire_reply::AcquireCall;
-use crate::engine::events::withdrawal;
+use crate::engine::events::{crowd, withdrawal};
 use crate::engine::state::{
     Hold, HolderKey, OwnerState, PendingAcquire, Purpose, Record, Spec, Stage, TRACKING_DELAY,
 };
@@ -235,15 +237,40 @@ impl<'a> Acquisition<'a> {
     /// Like [`send`](Self::send), for a caller that has already waited for a connection. `ready` is the result of that
     /// wait, and an error in it counts as a failed request.
     pub(super) async fn send_if_ready(&self, purpose: Purpose, ready: Result<(), BackendError>) {
-        // Nothing is sent if a grant has arrived or a recheck has begun while the caller was waiting to send.
-        if let Some(call) = AcquireCall::begin(self.context, self.owner, purpose) {
-            let result = match ready {
-                Ok(()) => call.send(self.context).await,
-                Err(error) => Err(error),
-            };
-            // Updates the owner's stage and ticket from the result, and delivers any grants to other waiters.
-            call.finish(self.context, result);
-        }
+        let Self { context, spec, owner, .. } = *self;
+        // A call that does not wait always sends its own request. The last try of a waiter may join a group.
+        let may_be_grouped = ready.is_ok() && (purpose != Purpose::Try || self.is_blocked);
+        let call = {
+            let mut table = context.table();
+            if may_be_grouped && crowd::defer(context, &mut table, &spec.keys, owner.count, purpose) {
+                None
+            } else {
+                // Nothing is sent if a grant has arrived or a recheck has begun while the caller was waiting to send.
+                let Some(call) = AcquireCall::begin(context, &mut table, owner, purpose) else { return };
+                Some(call)
+            }
+        };
+        let Some(call) = call else { return self.until_request_has_ended().await };
+        let result = match ready {
+            Ok(()) => call.send(context).await,
+            Err(error) => Err(error),
+        };
+        // Updates the owner's stage and ticket from the result, and delivers any grants to other waiters.
+        call.finish(context, result);
+    }
+
+    /// Sleeps while a background task has a request of the owner to send or to finish. The sleep also ends if the owner
+    /// leaves `Stage::Waiting`, or if the client is closed.
+    pub(super) async fn until_request_has_ended(&self) {
+        poll_fn(|task| {
+            let has_request = self.with_pending(|pending| {
+                pending.waker = Some(task.waker().clone());
+                let has_request = pending.in_flight.is_some() || pending.deferred.is_some();
+                has_request && matches!(pending.stage, Stage::Waiting)
+            });
+            if has_request.unwrap_or(false) { Poll::Pending } else { Poll::Ready(()) }
+        })
+        .await;
     }
 
     /// Accesses the owner's entry in the table. Fails if closing the client has removed it.
@@ -351,6 +378,7 @@ impl<'a> Acquisition<'a> {
             // Identifies the current task, so that `mark_blocked` can warn if it waits for its own lock.
             holder: HolderKey::current(&spec.keys),
         });
+        crowd::note_served(context, &mut table, &spec.keys);
         drop(table);
         self.registered = false;
         self.changed_server = true;

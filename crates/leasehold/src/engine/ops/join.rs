@@ -1,6 +1,6 @@
 //! Sends the request with which a wait joins the queue.
 //!
-//! A call never waits for another call of its client, whose future may not be polled. Calls therefore join the queue
+//! A call does not depend on another call of its client, whose future may not be polled. Calls therefore join the queue
 //! in the order in which their requests reach the server.
 //!
 //! A client *subscribes* to the channel on which the server sends its push messages, such as grants. It does so only
@@ -68,7 +68,7 @@ fn conflicting_releases(context: &Context, spec: &Spec) -> Option<tokio_util::sy
         // Waiters that have left would otherwise count towards the limit.
         return Some(all);
     }
-    if context.table().has_queued_waiter(&spec.keys) {
+    if context.table().has_queued_waiters(&spec.keys, 1) {
         // The call has to queue in any case.
         return None;
     }

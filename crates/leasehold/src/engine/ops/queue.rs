@@ -136,7 +136,7 @@ async fn withdraw_at_limit(
     if !acquisition.spec.share.is_hold() && acquisition.last_error().is_none() {
         acquisition.send(Purpose::Wait).await;
         // Nothing was sent if a recheck is in flight.
-        until_no_request_is_in_flight(acquisition).await?;
+        acquisition.until_request_has_ended().await;
         // `Ok(None)` means that no sighting is recent enough to describe the moment of the limit.
         if matches!(acquisition.busy_at_limit(), Ok(None)) {
             // The recheck was sent too long before the limit.
@@ -147,18 +147,6 @@ async fn withdraw_at_limit(
     // result by now.
     withdrawal::begin(acquisition.context, acquisition.owner);
     Ok(())
-}
-
-/// Sleeps until the owner's request in flight has ended, or the owner has left `Stage::Waiting`.
-async fn until_no_request_is_in_flight(acquisition: &Acquisition<'_>) -> Result<(), Error> {
-    poll_fn(|task| {
-        let is_in_flight = acquisition.with_pending(|pending| {
-            pending.waker = Some(task.waker().clone());
-            pending.in_flight.is_some() && matches!(pending.stage, Stage::Waiting)
-        })?;
-        if is_in_flight { Poll::Pending } else { Poll::Ready(Ok(())) }
-    })
-    .await
 }
 
 /// Sleeps until the owner's stage needs action, and returns that stage. Meanwhile, it tells `progress` of the holder.

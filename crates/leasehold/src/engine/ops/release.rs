@@ -12,8 +12,8 @@ use std::time::Duration;
 use tracing::{debug, trace, warn};
 
 use super::retry::retry;
-use crate::backend::api::{BackendError, Release, ReleaseReply, TOMBSTONE_TTL, Target};
-use crate::base::{Class, HoldState, Keys, Kind, LostReason, Outcome, OwnerId, metrics, panic};
+use crate::backend::api::{BackendError, ReleaseReply, Reply};
+use crate::base::{Class, HoldState, Keys, Kind, LostReason, Moment, Outcome, OwnerId, metrics, panic};
 use crate::engine::context::Context;
 use crate::engine::events::{grant, loss, timers, withdrawal, work};
 use crate::engine::state::{IfAbandoned, Record, ReleaseJob};
@@ -97,13 +97,19 @@ fn leave_after_shutdown(context: &Context, record: &Record) {
 
 /// Sends one release request, and applies what its reply means for this client's waiters.
 pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<ReleaseReply, BackendError> {
-    let ReleaseJob { ref keys, owner, min_hold, .. } = *job;
-    let tombstone = job.tombstone.then_some(TOMBSTONE_TTL);
-    // `Waiter` removes only a queue entry, and keeps a grant. `Own` removes the owner's hold or queue entry.
-    let target = if job.is_withdrawal { Target::Waiter(owner) } else { Target::Own(owner) };
-    let request = Release { keys, target, tombstone, min_hold };
     let sent = context.now();
-    let reply = context.backend.release(request, context.settings.command_timeout).await?;
+    let reply = context.backend.release(job.request(), context.settings.command_timeout).await?;
+    Ok(apply_reply(context, job, reply, sent))
+}
+
+/// Applies what the reply to a release that was sent at `sent` means for this client's waiters. Returns its body.
+pub(crate) fn apply_reply(
+    context: &Context,
+    job: &ReleaseJob,
+    reply: Reply<ReleaseReply>,
+    sent: Moment,
+) -> ReleaseReply {
+    let ReleaseJob { ref keys, owner, .. } = *job;
     if let Some(lock) = context.table().waiters.get_mut(keys).filter(|_| !job.is_withdrawal) {
         // The reply to a request that was sent before `released_at` may still report a grant for this owner. The client
         // then knows that the grant needs no second release. A withdrawal does not set the time, because it leaves a
@@ -133,7 +139,7 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
     }
     // Delivers the grants that the reply reports for this client's waiters.
     grant::handle_reply_grants(context, keys, &reply, sent);
-    Ok(reply.body)
+    reply.body
 }
 
 /// Rechecks a shared primitive after a release that found nothing. That may have been a repeated request, whose first

@@ -6,9 +6,11 @@ use tokio::sync::{mpsc, watch};
 
 use super::pending_requests::PendingRequest;
 use super::record::Record;
+use crate::backend::api::{Release, TOMBSTONE_TTL, Target};
 use crate::base::{Class, Keys, LostReason, Moment, OwnerId};
 
 /// The release of a hold or of a queue entry.
+#[allow(clippy::struct_excessive_bools, reason = "the flags are independent of each other")]
 pub(crate) struct ReleaseJob {
     pub(crate) keys: Keys,
     pub(crate) owner: OwnerId,
@@ -20,6 +22,8 @@ pub(crate) struct ReleaseJob {
     /// The owner never got a guard, so it usually has only a queue entry. A new wait can then often be sent without
     /// waiting for this release.
     pub(crate) is_departure: bool,
+    /// The owner is not known to have a hold or a grant, so no other waiter is delayed if the job waits for a group.
+    pub(crate) may_be_grouped: bool,
     /// The server keeps the lock unavailable until this long after its acquisition.
     pub(crate) min_hold: Duration,
     /// The metrics label and the deadline of a hold whose guard was dropped. If the release finds the hold missing
@@ -45,6 +49,7 @@ impl ReleaseJob {
             tombstone,
             is_withdrawal: false,
             is_departure: true,
+            may_be_grouped: false,
             min_hold,
             report_loss: None,
             not_before: None,
@@ -54,7 +59,7 @@ impl ReleaseJob {
 
     /// Removes a waiter from the queue, unless it has a grant.
     pub(crate) fn withdrawal(keys: &Keys, owner: OwnerId) -> Self {
-        Self { is_withdrawal: true, ..Self::for_owner(keys, owner, false) }
+        Self { is_withdrawal: true, may_be_grouped: true, ..Self::for_owner(keys, owner, false) }
     }
 
     /// Releases a hold that has ended.
@@ -68,6 +73,17 @@ impl ReleaseJob {
             min_hold,
             is_departure: false,
             ..Self::for_owner(&record.keys, record.owner, record.needs_tombstone)
+        }
+    }
+
+    pub(crate) fn request(&self) -> Release<'_> {
+        // `Waiter` removes only a queue entry, and keeps a grant. `Own` removes the owner's hold or queue entry.
+        let target = if self.is_withdrawal { Target::Waiter(self.owner) } else { Target::Own(self.owner) };
+        Release {
+            keys: &self.keys,
+            target,
+            tombstone: self.tombstone.then_some(TOMBSTONE_TTL),
+            min_hold: self.min_hold,
         }
     }
 }

@@ -1,6 +1,8 @@
 //! The data that the engine keeps for a client. Nothing here sends a request.
 
 mod cleanup_queue;
+mod demand;
+mod groups;
 mod holders;
 mod lateness;
 mod limit;
@@ -24,6 +26,8 @@ mod warning_limit;
 mod watches;
 
 pub(super) use cleanup_queue::{CleanupQueue, ReleaseJob};
+pub(super) use demand::Demand;
+pub(super) use groups::Groups;
 pub(super) use holders::HolderKey;
 pub(super) use lateness::Lateness;
 pub(super) use pending::{Abandoned, GrantSharing, PendingAcquire, Purpose, Stage, Win};

@@ -28,6 +28,8 @@ pub(crate) struct PendingAcquire {
     pub(crate) ticket: Option<Ticket>,
     /// The request that has no result yet. An owner has at most one.
     pub(crate) in_flight: Option<Purpose>,
+    /// The request that the join task has yet to send, because the name has a crowd.
+    pub(crate) deferred: Option<Purpose>,
     pub(super) residue: ServerResidue,
     /// When the current request was first sent, which is the earliest time at which its lease can have begun. Kept
     /// across retries while its outcome is unknown.
@@ -176,6 +178,7 @@ impl PendingAcquire {
             stage: Stage::Waiting,
             ticket: None,
             in_flight: None,
+            deferred: None,
             residue: ServerResidue::None,
             first_sent: None,
             queued_at: 0,
@@ -301,6 +304,8 @@ impl PendingAcquire {
     /// Records that a request is being sent, and returns the time of its first transmission.
     pub(crate) fn begin_request(&mut self, purpose: Purpose, now: Moment) -> Moment {
         self.in_flight = Some(purpose);
+        // If this is a recheck, its reply also serves a caller whose own request is waiting for a group.
+        self.deferred = None;
         *self.first_sent.get_or_insert(now)
     }
 
@@ -355,6 +360,9 @@ impl PendingAcquire {
     /// Returns the release that must follow if the owner leaves now, unless it has left nothing on the server.
     pub(crate) fn cleanup(&self, owner: OwnerId) -> Option<ReleaseJob> {
         let needs_release = self.in_flight.is_some() || self.residue != ServerResidue::None;
-        needs_release.then(|| ReleaseJob::for_owner(&self.spec.keys, owner, self.needs_tombstone()))
+        needs_release.then(|| ReleaseJob {
+            may_be_grouped: !matches!(self.stage, Stage::Won(_)),
+            ..ReleaseJob::for_owner(&self.spec.keys, owner, self.needs_tombstone())
+        })
     }
 }

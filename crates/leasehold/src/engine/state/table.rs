@@ -16,6 +16,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::task::Waker;
 
+use super::demand::Demand;
+use super::groups::Groups;
 use super::holders::{HolderKey, Holders};
 use super::pending::{Abandoned, GrantSharing, PendingAcquire, Purpose, ServerResidue, Stage};
 use super::record::Record;
@@ -83,6 +85,10 @@ pub(crate) struct Table {
     owners: BTreeMap<u64, OwnerState>,
     /// The waiters of each lock in queue order, and the lock's recheck timer.
     pub(crate) waiters: Waiters,
+    /// Decides which names have a crowd of acquire requests.
+    pub(crate) demand: Demand,
+    /// The owners whose acquire requests the join task has yet to send. Those that have left are skipped then.
+    pub(crate) joins: Groups<u64>,
     /// The tickets of calls that timed out at the head of a queue, kept so that the next call can resume there.
     pub(crate) vacated: VacatedTickets,
     /// The held and handed-off owners by wake-up time, so that the renewal task visits only those that are due.
@@ -216,9 +222,10 @@ impl Table {
         }
     }
 
-    /// Returns `true` if one of this client's waiters has a place in the lock's queue.
-    pub(crate) fn has_queued_waiter(&self, keys: &Keys) -> bool {
-        self.waiters.get(keys).is_some_and(|lock| lock.waiting.range(..position(None, 0)).next().is_some())
+    /// Returns `true` if at least `count` of this client's waiters have a place in the lock's queue.
+    pub(crate) fn has_queued_waiters(&self, keys: &Keys, count: usize) -> bool {
+        let queued = |lock: &AwaitedLock| lock.waiting.range(..position(None, 0)).take(count).count();
+        self.waiters.get(keys).map_or(0, queued) == count
     }
 
     /// Sets the stage of a pending owner, without waking its caller. Does nothing for any other owner.

@@ -48,7 +48,9 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
             && let Some(owner) = next_owner(context, &mut requeueing)
         {
             // The table was unlocked after the owner was chosen, so it may have left, won or sent its own request.
-            if let Some(call) = AcquireCall::begin(context, context.owner_id(owner), Purpose::Recheck) {
+            let call =
+                AcquireCall::begin(context, &mut context.table(), context.owner_id(owner), Purpose::Recheck);
+            if let Some(call) = call {
                 in_flight.push(async move { call.finish(context, call.send(context).await) });
             }
         }

@@ -3,6 +3,7 @@
 mod faults;
 mod fleet;
 mod plan;
+mod rush;
 mod slots;
 mod stops;
 mod traffic;
@@ -178,7 +179,7 @@ fn check_idle(world: &World, deployment: &Deployment, Member { process, .. }: &M
     let most_connections = primaries * 3 + sentinels * 2 + usize::from(deployment.layout == Layout::Cluster);
     let connections = world.network().connections_of(process.host).len();
     assert!(connections <= most_connections, "{} has {connections} connections while idle", process.name);
-    // The engine has four tasks, the router one, each primary seven, and each connection one.
+    // The engine has five tasks, the router one, each primary seven, and each connection one.
     let tasks = process.task_count();
-    assert!(tasks <= 5 + primaries * 7 + connections, "{} has {tasks} tasks while idle", process.name);
+    assert!(tasks <= 6 + primaries * 7 + connections, "{} has {tasks} tasks while idle", process.name);
 }

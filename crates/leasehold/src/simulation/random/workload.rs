@@ -12,13 +12,14 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::plan::{Plan, Severity};
+use super::rush::Rush;
 use super::slots::SlotLog;
 use super::stops::StopLog;
 use super::work::{Caller, Primitive};
 use crate::simulation::busy::BusyCheck;
 use crate::simulation::history::{History, Operation, Share, tolerate};
+use crate::simulation::ms;
 use crate::simulation::world::{Process, World};
-use crate::simulation::{crowd, ms};
 use crate::{AnyClient, CancellationToken, Client, ErrorKind, Guard, Held, Kind, Lock, Once, Schedule, Slot};
 
 /// The exclusive locks. In a cluster, the first two share a slot.
@@ -259,23 +260,11 @@ impl Worker {
         Some(())
     }
 
-    /// Starts a small crowd whose waits end at about the time of their turn, by a limit or by being dropped.
     async fn rush(&mut self) -> Option<()> {
-        let this = &*self;
-        let lock = &self.any.lock(crowd::NAME).unwrap();
-        let take = |_| async move {
-            let mut rng = this.shared.world.rng();
-            let [limit, dropped_after] = [(); 2].map(|()| ms(rng.u64(1..30 * this.shared.plan.max_latency)));
-            let mut operation = this.begin(lock.name(), Share::LOCK);
-            let check = this.busy_check(lock.name(), Share::LOCK, limit);
-            let result = timeout(dropped_after, check.run(lock.max_wait(limit).acquire())).await.ok()?;
-            let guard = tolerate(result)?;
-            operation.acquired(&guard);
-            operation.work_for(ms(2)).await;
-            drop(operation);
-            tolerate(guard.release().await)
-        };
-        futures_util::future::join_all((0..12).map(take)).await;
+        let Shared { world, history, plan, .. } = &*self.shared;
+        let rush =
+            Rush { world, history, process: &self.process, any: &self.any, max_latency: plan.max_latency };
+        rush.run(self.client.as_ref()).await;
         Some(())
     }
 

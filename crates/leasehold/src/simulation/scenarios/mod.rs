@@ -16,6 +16,7 @@ mod overload;
 mod quorum;
 mod recovery;
 mod requests;
+mod sale;
 mod scene;
 mod server;
 mod shared_holds;

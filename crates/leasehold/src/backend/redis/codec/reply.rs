@@ -233,19 +233,24 @@ pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>> 
 /// What a batch did with one operation.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Batched {
+    /// The value is the token of an acquisition, which is normally the server's time.
     Applied(ServerTime),
     /// The operation must be sent individually. If the batch ran, the ticket is the place that a waiter would have got.
     Skipped(Option<Ticket>),
 }
 
-/// Decodes the reply to a batch of `count` operations: the server's time, then `y` or `n` for each.
+/// Decodes the reply to a batch of `count` operations: the server's time, a letter for each, and then the tokens that
+/// differ from that time.
 pub(crate) fn batch(value: Value, count: usize) -> Result<Vec<Batched>> {
-    let reply = string(value)?;
+    let whole = string(value)?;
+    let (reply, tokens) = whole.split_once(' ').unwrap_or((&whole, ""));
+    let mut tokens = tokens.split(' ').map(|token| token.parse().ok().map(ServerTime));
     let (at, results) =
-        reply.split_at_checked(reply.len().wrapping_sub(count)).ok_or_else(|| unknown(&reply))?;
-    let at = ServerTime(at.parse().map_err(|_| unknown(&reply))?);
+        reply.split_at_checked(reply.len().wrapping_sub(count)).ok_or_else(|| unknown(reply))?;
+    let at = ServerTime(at.parse().map_err(|_| unknown(reply))?);
     let decode = |(result, index)| match result {
         'y' => Ok(Batched::Applied(at)),
+        't' => tokens.next().flatten().map(Batched::Applied).ok_or_else(|| unknown(&whole)),
         'n' => Ok(Batched::Skipped(Some(Ticket(at.0.saturating_add(index))))),
         _ => Err(unknown(results)),
     };

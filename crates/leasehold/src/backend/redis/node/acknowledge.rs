@@ -14,7 +14,7 @@ use fred::types::Value;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
-use super::ack_job::{Job, Replies};
+use super::ack_job::{Job, Replies, merge_probes};
 use super::state::NodeState;
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_demotion, is_reply};
@@ -36,7 +36,10 @@ pub(super) async fn submit(
     limit: Duration,
 ) -> Result<Replies> {
     let (result, receiver) = oneshot::channel();
-    state.ack_jobs.send(Job { commands, writes, result }).map_err(|_| BackendError::closed())?;
+    state
+        .ack_jobs
+        .send(Job { commands, writes, callers: vec![result] })
+        .map_err(|_| BackendError::closed())?;
     // The job may have to wait for the previous batch first.
     timeout(state.adapt(limit) + ack.limit() * 2, receiver)
         .await
@@ -53,7 +56,7 @@ pub(super) async fn run(state: Arc<NodeState>, ack: Ack, mut queue: mpsc::Unboun
         while queue.recv_many(&mut jobs, MAX_JOBS).await > 0 {
             if let Err(error) = send_batch(&state, ack, &mut open, &mut jobs).await {
                 for job in jobs.drain(..) {
-                    let _ = job.result.send(Err(error.clone()));
+                    job.answer(Err(error.clone()));
                 }
             }
             if open.is_some() || state.links.pick(Link::Background).is_none() {
@@ -85,7 +88,8 @@ async fn send_batch(
         let (connection, handshake) = state.open(Purpose::Commands).await?;
         (connection, handshake.identity.as_ref().and_then(Identity::run_id))
     };
-    jobs.retain(|job| !job.result.is_closed());
+    jobs.retain(|job| !job.callers.iter().all(oneshot::Sender::is_closed));
+    merge_probes(jobs);
     let counts: Vec<_> = jobs.iter().map(|job| job.commands.len()).collect();
     let waits = jobs.iter().any(|job| job.writes);
     let mut commands: Vec<_> = jobs.iter_mut().flat_map(|job| job.commands.drain(..)).collect();
@@ -116,7 +120,7 @@ async fn send_batch(
     let mut replies = replies.into_iter();
     for (job, count) in jobs.drain(..).zip(counts) {
         let replies = replies.by_ref().take(count).collect();
-        let _ = job.result.send(Ok(Replies { replies, acknowledged: acknowledged.clone() }));
+        job.answer(Ok(Replies { replies, acknowledged: acknowledged.clone() }));
     }
     Ok(())
 }

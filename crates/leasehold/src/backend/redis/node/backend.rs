@@ -40,7 +40,7 @@ pub(crate) struct RedisNode {
 
 impl RedisNode {
     /// Calls a script over the link of the current task.
-    async fn call(
+    pub(super) async fn call(
         &self,
         script: &Script,
         timeout: impl Into<Timeout>,
@@ -131,8 +131,25 @@ impl RedisNode {
     }
 
     /// Returns `true` if the waiters of this lock cannot receive pushes.
-    fn polls(&self, keys: &Keys) -> bool {
+    pub(super) fn polls(&self, keys: &Keys) -> bool {
         self.state.push.status().polls() || (self.is_cluster() && !self.state.encoder.has_shard_channel(keys))
+    }
+
+    /// If `reply` has queued a waiter, makes sure that the client hears of its grant, or of another library's release.
+    pub(super) fn keep_waiter_informed(
+        &self,
+        keys: &Keys,
+        reply: &AcquireReply,
+        is_unsubscribed: bool,
+        sent: Instant,
+    ) {
+        let AcquireReply::Queued { subscribers, contention, .. } = reply else { return };
+        if !is_unsubscribed {
+            self.note_queued(keys, *subscribers, sent);
+        }
+        if contention.is_foreign() {
+            tracking::track_foreign(&self.state, keys);
+        }
     }
 
     /// Restores the subscription if the script that queued a waiter did not find it, since grants would be lost.
@@ -233,14 +250,7 @@ impl Backend for RedisNode {
         let sent = Instant::now();
         let value = state.call(link, &SCRIPTS.of(keys.kind()).acquire, timeout, args).await?;
         let reply = reply::acquire(value, &request)?;
-        if let AcquireReply::Queued { subscribers, contention, .. } = &reply.body {
-            if !request.is_unsubscribed {
-                self.note_queued(keys, *subscribers, sent);
-            }
-            if contention.is_foreign() {
-                tracking::track_foreign(state, keys);
-            }
-        }
+        self.keep_waiter_informed(keys, &reply.body, request.is_unsubscribed, sent);
         Ok(reply)
     }
 

@@ -5,7 +5,8 @@
 //! those that arrive together as a batch. The script skips any lock that turns out to be contended. Its caller then
 //! sends the operation individually, and the lock is excluded from further batches.
 //!
-//! Exclusive locks have one batch script, and semaphores and read-write locks another.
+//! Exclusive locks have one batch script, and semaphores and read-write locks another. For those, a name with other
+//! holders is contended only if it has a queue, or no room for the share.
 //!
 //! In a cluster, a batch has the locks of one hash slot. If it is redirected, its callers send their operations
 //! individually, so that only the router follows redirections.

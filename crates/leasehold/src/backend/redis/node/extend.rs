@@ -68,10 +68,7 @@ pub(super) async fn renew(
     for request in reply::stop_requests(&value, batch) {
         state.pushes.notify(request);
     }
-    let results = reply::renew(value, batch, |error| {
-        state.check_demotion(error);
-        state.errors.reply(error).unwrap_or_else(|| BackendError::unexpected_reply(error))
-    })?;
+    let results = reply::renew(value, batch, |error| state.caught(error))?;
     if lookup != Lookup::Target {
         tracking::track(state, batch, &results);
     }

@@ -17,6 +17,7 @@ mod batch;
 pub(super) mod batch_queue;
 pub(super) mod connector;
 pub(super) mod extend;
+mod group;
 mod hash_filter;
 mod hazards;
 mod inspect;

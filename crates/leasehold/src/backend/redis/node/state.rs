@@ -263,6 +263,12 @@ impl NodeState {
         error
     }
 
+    /// Converts an error that a script has caught for one of its requests.
+    pub(super) fn caught(&self, error: &str) -> BackendError {
+        self.check_demotion(error);
+        self.errors.reply(error).unwrap_or_else(|| BackendError::unexpected_reply(error))
+    }
+
     /// Sends one command, and records whether and when the server replied.
     pub(super) async fn send(
         &self,

@@ -13,8 +13,8 @@ use super::redirect::{Migration, classify, route};
 use super::scan;
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, BackendErrorKind, Call,
-    Change, ChangeReply, Claim, ExtendedOps, Observation, Observe, Ownership, Proclaim, Push, RaiseToken,
-    Redirect, Release, ReleaseReply, Renew, Reply, Result, ShardStatus, ShareState, Timeout,
+    Change, ChangeReply, Claim, ExtendedOps, GroupOps, Observation, Observe, Ownership, Proclaim, Push,
+    RaiseToken, Redirect, Release, ReleaseReply, Renew, Reply, Result, ShardStatus, ShareState, Timeout,
 };
 use crate::backend::api::{
     Capabilities, Describe, Key, Page, Position, RequestStop, ScanStep, SlotReply, SlotRequest,
@@ -84,6 +84,25 @@ impl Router {
         self.acknowledge(&[hold], timeout).await?.pop().ok_or_else(|| BackendError::unexpected_reply("renew"))
     }
 
+    async fn acknowledge_acquisition(
+        &self,
+        mut reply: Reply<AcquireReply>,
+        request: &Acquire<'_>,
+        timeout: Duration,
+    ) -> Result<Reply<AcquireReply>> {
+        // A grant is acknowledged with its claim, and the server stores nothing for a waiter at a latch or barrier.
+        if self.requires_ack()
+            && request.share.is_hold()
+            && matches!(reply.body, AcquireReply::Held { unclaimed: false, .. })
+        {
+            let hold = (request.keys, request.owner);
+            let (token, remaining, number) =
+                still_held(Box::pin(self.acknowledge_one(&mut reply, hold, timeout)).await?)?;
+            reply.body = AcquireReply::Held { token, remaining, unclaimed: false, number };
+        }
+        Ok(reply)
+    }
+
     async fn acknowledge_ownership(
         &self,
         mut reply: Reply<Ownership>,
@@ -117,19 +136,9 @@ impl Drop for Router {
 impl Backend for Router {
     async fn acquire(&self, request: Acquire<'_>, timeout: Duration) -> Result<Reply<AcquireReply>> {
         let _report = ReportWrite(self, request.keys);
-        let Acquire { keys, owner, share, .. } = request;
-        let mut reply =
-            self.call(keys, timeout, |node| async move { node.acquire(request, timeout).await }).await?;
-        // A grant is acknowledged with its claim, and the server stores nothing for a waiter at a latch or barrier.
-        if self.requires_ack()
-            && share.is_hold()
-            && matches!(reply.body, AcquireReply::Held { unclaimed: false, .. })
-        {
-            let (token, remaining, number) =
-                still_held(Box::pin(self.acknowledge_one(&mut reply, (keys, owner), timeout)).await?)?;
-            reply.body = AcquireReply::Held { token, remaining, unclaimed: false, number };
-        }
-        Ok(reply)
+        let reply =
+            self.call(request.keys, timeout, |node| async move { node.acquire(request, timeout).await });
+        self.acknowledge_acquisition(reply.await?, &request, timeout).await
     }
 
     async fn claim(&self, request: Claim<'_>, timeout: Timeout) -> Result<Reply<Ownership>> {
@@ -280,6 +289,10 @@ impl Backend for Router {
         Some(self)
     }
 
+    fn group_ops(&self, keys: &Keys) -> Option<&dyn GroupOps> {
+        matches!(keys.kind(), Kind::Lock | Kind::RwLock | Kind::Semaphore).then_some(self)
+    }
+
     fn address(&self) -> &str {
         &self.address
     }
@@ -299,6 +312,40 @@ impl Backend for Router {
 async fn finish(call: Option<Call<'_, ()>>) -> Result<()> {
     let Some(call) = call else { return Ok(()) };
     call.await
+}
+
+#[async_trait]
+impl GroupOps for Router {
+    async fn acquire_group(
+        &self,
+        requests: &[Acquire<'_>],
+        timeout: Duration,
+    ) -> Vec<Result<Reply<AcquireReply>>> {
+        let Some(&Acquire { keys, .. }) = requests.first() else { return Vec::new() };
+        let _report = ReportWrite(self, keys);
+        let replies =
+            self.call(keys, timeout, |node| async move { node.acquire_group(requests, timeout).await });
+        let replies = replies.await.unwrap_or_else(|error| vec![Err(error); requests.len()]);
+        if !self.requires_ack() {
+            return replies;
+        }
+        let acknowledged = replies.into_iter().zip(requests).map(|(reply, request)| async move {
+            self.acknowledge_acquisition(reply?, request, timeout).await
+        });
+        join_all(acknowledged).await
+    }
+
+    async fn release_group(
+        &self,
+        requests: &[Release<'_>],
+        timeout: Duration,
+    ) -> Vec<Result<Reply<ReleaseReply>>> {
+        let Some(&Release { keys, .. }) = requests.first() else { return Vec::new() };
+        let _report = ReportWrite(self, keys);
+        let replies =
+            self.call(keys, timeout, |node| async move { node.release_group(requests, timeout).await });
+        replies.await.unwrap_or_else(|error| vec![Err(error); requests.len()])
+    }
 }
 
 #[async_trait]

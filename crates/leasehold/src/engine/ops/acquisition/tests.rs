@@ -14,9 +14,9 @@ async fn duplicate_reply_does_not_release_the_hold() {
     let context = &*lock.driver.context;
     let remaining = lock.spec.lease;
     let mut acquisition = Acquisition::new(context, &lock.spec).unwrap();
-    let call = AcquireCall::begin(context, acquisition.owner, Purpose::Wait).unwrap();
+    let call = AcquireCall::begin(context, &mut context.table(), acquisition.owner, Purpose::Wait).unwrap();
     assert!(
-        AcquireCall::begin(context, acquisition.owner, Purpose::Recheck).is_none(),
+        AcquireCall::begin(context, &mut context.table(), acquisition.owner, Purpose::Recheck).is_none(),
         "one request at a time"
     );
     let held = || {

@@ -257,14 +257,19 @@ local function add_hold(ctx, record, owner, state, share, lease, ttl, who)
   })
   redis.call('HSET', ctx.name, 'kind', 'leasehold:' .. ctx.kind, 'mode', 'leasehold',
     'used', 'u' .. format_int(record.used), 'first', 'e' .. format_int(record.first), owner, value)
-  if ctx.kind == 's' then
+  -- A script can add many holds, so `record` remembers the size and the expiry that it has already written.
+  if ctx.kind == 's' and record.written_size ~= record.requested then
     redis.call('HSET', ctx.name, 'size', 'n' .. format_int(record.requested))
+    record.written_size = record.requested
   elseif ctx.kind == 'n' then
     --@include schedule_number
     redis.call('HSET', ctx.name, 'size', 'n' .. format_int(record.requested), '#' .. record.number, 'o' .. owner)
     schedule_number(ctx.size, record.number, expires, ttl)
   end
-  extend_expiry(ctx.name, ttl)
+  if (record.written_ttl or 0) < tonumber(ttl) then
+    extend_expiry(ctx.name, ttl)
+    record.written_ttl = tonumber(ttl)
+  end
   return token, nil
 end
 

@@ -4,7 +4,7 @@
 -- KEYS  name, fence, queue, waiters and, in a cluster, a key that never exists
 -- ARGV  owner, fence_ttl (ms), and unless this is a plain release:
 --       client, tombstone_ttl (ms, 0: none), target, expected, channel, min_hold (ms, 0: none),
---       and optionally `redisson`, which also wakes the Redisson waiters that cannot be counted
+--       and '' or `redisson`, which also wakes the Redisson waiters that cannot be counted
 --       The target is one of:
 --         own      the caller's own hold or wait
 --         waiter   only the caller's wait. If it has been granted the lock, it keeps it and is reported as NEXT.

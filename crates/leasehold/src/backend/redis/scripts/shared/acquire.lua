@@ -23,10 +23,13 @@ local now, stamp = server_time()
 
 -- The fast path, which issues clock tokens only.
 if (kind == 's' or kind == 'r') and fence_ttl ~= '0' then
-  --@include acquire_if_unused
-  local metadata = acquire_if_unused(KEYS, 0, kind, owner, share, capacity, lease, who, fence_ttl, now, stamp)
-  if metadata then
-    return metadata
+  --@include acquire_if_room format_metadata
+  local request = {
+    owner = owner, kind = kind, share = share, capacity = capacity, lease = lease, who = who, fence_ttl = fence_ttl,
+  }
+  local token_str = acquire_if_room(KEYS, 0, request, {}, now, stamp)
+  if token_str then
+    return format_metadata(token_str, stamp, lease)
   end
 end
 

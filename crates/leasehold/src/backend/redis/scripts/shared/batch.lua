@@ -1,25 +1,38 @@
--- Runs many uncontended acquisitions and plain releases of semaphores and read-write locks in one call.
+-- Runs many acquisitions and plain releases of semaphores and read-write locks in one call. It serves the names that
+-- have no queue.
 --
 -- KEYS  name, fence, queue, waiters and size of each acquisition and then of each release; in a cluster, a key that
 --       never exists
 -- ARGV  the first four of lock/batch.lua, then kind, share, capacity, lease (ms) and who of each acquisition
--- Reply and first write
---   As in lock/batch.lua.
+-- Reply
+--   As in lock/batch.lua, with a third letter. The tokens follow the letters, each after a space.
+--     t  acquired with the next of those tokens
+-- First write
+--   As in lock/batch.lua, unless the script first purges expired holds.
 local fence_ttl, acquisitions, owner_prefix = ARGV[1], tonumber(ARGV[2]), ARGV[3] .. ':'
 
---@include server_time acquire_if_unused release_if_alone
+--@include server_time add_further_hold acquire_if_room release_if_no_queue
 local now, stamp = server_time()
-local reply, count = {stamp}, 0
+local letters, tokens, records, skipped = {}, {''}, {}, {}
 for owner_number in string.gmatch(ARGV[4], '%d+') do
-  local owner, offset = owner_prefix .. owner_number, 5 * count
-  local done
-  if count < acquisitions then
+  local owner, offset = owner_prefix .. owner_number, 5 * #letters
+  local letter
+  if #letters < acquisitions then
     local kind, share, capacity, lease, who = unpack(ARGV, offset + 5, offset + 9)
-    done = acquire_if_unused(KEYS, offset, kind, owner, share, capacity, lease, who, fence_ttl, now, stamp)
+    local request = {
+      owner = owner, kind = kind, share = share, capacity = capacity, lease = lease, who = who, fence_ttl = fence_ttl,
+    }
+    -- A small share must not overtake a larger one that was skipped.
+    local name = KEYS[offset + 1]
+    local token_str = not skipped[name] and acquire_if_room(KEYS, offset, request, records, now, stamp)
+    skipped[name] = not token_str
+    letter = not token_str and 'n' or token_str == stamp and 'y' or 't'
+    if letter == 't' then
+      tokens[#tokens + 1] = token_str
+    end
   else
-    done = release_if_alone(KEYS, offset, owner, now)
+    letter = release_if_no_queue(KEYS, offset, owner, now) and 'y' or 'n'
   end
-  count = count + 1
-  reply[count + 1] = done and 'y' or 'n'
+  letters[#letters + 1] = letter
 end
-return table.concat(reply)
+return stamp .. table.concat(letters) .. table.concat(tokens, ' ')

@@ -22,8 +22,8 @@ local now, stamp = server_time()
 -- The fast path, for a release of the caller's own hold that needs no tombstone.
 local is_plain = ARGV[5] == 'own' and ARGV[4] == '0'
 if is_plain and (kind == 's' or kind == 'r') then
-  --@include release_if_alone
-  if release_if_alone(KEYS, 0, owner, now) then
+  --@include release_if_no_queue
+  if release_if_no_queue(KEYS, 0, owner, now) then
     return 'released'
   end
 end

@@ -52,22 +52,23 @@ struct Run<'a> {
 impl Run<'_> {
     /// Sends the request of `step` for `owner`, and describes the reply.
     async fn send(&mut self, step: Step, owner: OwnerId) -> String {
-        let waiters = self.keys.waiters().concat();
-        let mut others = Vec::new();
-        match self.path {
-            // Any waiters hash rules out the fast paths.
-            Path::General => drop(admin_call(&mut self.admin, &["HSET", &waiters, "unused", ""]).await),
-            Path::Fast => {}
-            Path::Batched => others = fillers(self.server, self.client).await,
-        }
+        let others =
+            if self.path == Path::Batched { fillers(self.server, self.client).await } else { Vec::new() };
+        // The scripts for groups have no fast paths.
+        let is_general = self.path == Path::General;
         let Self { client, admin, keys, .. } = self;
         let request = async {
             let target = match step {
                 Step::Acquire { count, waits } => {
                     let mode = if waits { Mode::Wait(None) } else { Mode::Try };
-                    let reply =
-                        client.acquire_share(keys, owner, permits(count, CAPACITY), mode).await.unwrap();
-                    return match reply.body {
+                    let request =
+                        Acquire { share: permits(count, CAPACITY), ..acquire_request(keys, owner, mode) };
+                    let reply = if is_general {
+                        client.server.acquire_group(&[request], TIMEOUT).await.unwrap().remove(0)
+                    } else {
+                        client.server.acquire(request, TIMEOUT).await
+                    };
+                    return match reply.unwrap().body {
                         AcquireReply::Held { remaining, unclaimed, .. } => {
                             format!("held {remaining:?} {unclaimed}")
                         }
@@ -90,11 +91,13 @@ impl Run<'_> {
                     );
                 }
             };
-            match client.release_target(keys, target, None).await.unwrap().body {
-                // Only a waiters hash records who has released last.
-                ReleaseReply::NotHeld { found, queued, .. } => format!("{found:?} {queued}"),
-                released @ ReleaseReply::Released { .. } => format!("{released:?}"),
-            }
+            let request = Release { keys, target, tombstone: None, min_hold: Duration::ZERO };
+            let reply = if is_general {
+                client.server.release_group(&[request], TIMEOUT).await.unwrap().remove(0)
+            } else {
+                client.server.release(request, TIMEOUT).await
+            };
+            format!("{:?}", reply.unwrap().body)
         };
         join(join_all(others.iter().map(|filler| release(client, filler))), request).await.1
     }
@@ -126,14 +129,14 @@ async fn fast_paths_and_batches_do_what_the_general_path_does() {
     let server = TestServer::dedicated().await;
     let mut client = Client::new(&server).await;
     let mut runner = TestRunner::deterministic();
-    let mut hmget_calls = [0; 3];
+    let mut zscore_calls = [0; 3];
     for case in 0..60 {
         let kind = [Kind::Semaphore, Kind::RwLock][case % 2];
         let mut steps = vec(step(), 4..12).new_tree(&mut runner).unwrap().current();
         steps.retain(|step| kind == Kind::Semaphore || !matches!(step, Step::Resize(_)));
         let owners: Vec<_> = steps.iter().map(|_| client.new_owner()).collect();
         let mut outcomes = Vec::new();
-        for (path, calls) in [Path::General, Path::Fast, Path::Batched].into_iter().zip(&mut hmget_calls) {
+        for (path, calls) in [Path::General, Path::Fast, Path::Batched].into_iter().zip(&mut zscore_calls) {
             let keys = keys(&server, &format!("{case}-{path:?}")).of_kind(kind);
             let mut run =
                 Run { server: &server, client: &mut client, admin: server.admin().await, keys, path };
@@ -156,14 +159,14 @@ async fn fast_paths_and_batches_do_what_the_general_path_does() {
                     run.assert_recheck_serves_no_waiter(&requests, &format!("{step:?} in {steps:?}")).await;
                 }
             }
-            *calls += (stats(&mut run.admin).await - earlier).of("hmget");
+            *calls += (stats(&mut run.admin).await - earlier).of("zscore");
             outcomes.push(outcome);
         }
         assert_eq!(outcomes[1], outcomes[0], "fast paths, {kind:?}: {steps:?}");
         assert_eq!(outcomes[2], outcomes[0], "batches, {kind:?}: {steps:?}");
     }
-    let [general, fast, batched] = hmget_calls;
-    assert!(fast + 50 < general && batched + 50 < general, "too few fast paths were taken: {hmget_calls:?}");
+    let [general, fast, batched] = zscore_calls;
+    assert!(fast + 50 < general && batched + 50 < general, "too few fast paths were taken: {zscore_calls:?}");
 }
 
 #[tokio::test]
@@ -193,4 +196,48 @@ async fn uncontended_acquisitions_and_releases_share_a_call() {
         2 * (BATCH_THRESHOLD as u64 + 2),
         "the first calls, and then one batch for each script"
     );
+}
+
+#[tokio::test]
+async fn a_batch_serves_names_that_have_other_holders() {
+    let server = TestServer::dedicated().await;
+    let mut admin = server.admin().await;
+    let mut client = Client::new(&server).await;
+    for (kind, share) in [(Kind::Semaphore, permits(1, 100)), (Kind::RwLock, Share::READER)] {
+        let keys = keys(&server, &format!("{kind:?}")).of_kind(kind);
+        let (_, mut last_token) = client.hold_share(&keys, share).await;
+        // A waiter that has left leaves the waiters hash behind.
+        let (waiter, _) = client.enqueue_share(&keys, Share { count: share.capacity, ..share }).await;
+        client.release(&keys, waiter).await;
+        let mut calls = 0;
+        // The first round loads the scripts.
+        for _ in 0..2 {
+            let holds: Vec<_> = (0..30).map(|_| (keys.clone(), client.new_owner())).collect();
+            let before = stats(&mut admin).await;
+            let acquires =
+                holds.iter().map(|(keys, owner)| client.acquire_share(keys, *owner, share, Mode::Try));
+            let replies = join_all(acquires).await;
+            let mut tokens: Vec<_> =
+                replies.into_iter().map(|reply| expect_held(&reply.unwrap()).0).collect();
+            tokens.push(last_token);
+            tokens.sort_unstable();
+            let stored = client.snapshot(&keys).await.holds;
+            assert!(stored.iter().skip(1).all(|hold| tokens[1..].contains(&hold.holder.token)), "{stored:?}");
+            assert!(
+                stored.len() == 31 && tokens[0] == last_token && tokens.is_sorted_by(|a, b| a < b),
+                "{tokens:?}"
+            );
+            last_token = tokens[30];
+            for reply in join_all(holds.iter().map(|hold| release(&client, hold))).await {
+                assert!(matches!(reply.unwrap().body, ReleaseReply::Released { .. }));
+            }
+            calls = (stats(&mut admin).await - before).of("evalsha");
+        }
+        assert_eq!(
+            calls,
+            2 * (BATCH_THRESHOLD as u64 + 1) + 1,
+            "the first calls, two batches and the inspection"
+        );
+        assert_eq!(client.snapshot(&keys).await.used, 1);
+    }
 }

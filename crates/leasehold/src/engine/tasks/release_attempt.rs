@@ -1,0 +1,175 @@
+//! One attempt of the cleanup task to send a release or a group of them, and what follows from its result.
+
+use std::fmt::Display;
+
+use tokio_util::sync::CancellationToken;
+use tracing::{debug, warn};
+
+use crate::backend::api::{BackendError, ReleaseReply};
+use crate::base::{Keys, Outcome};
+use crate::engine::context::Context;
+use crate::engine::events::withdrawal;
+use crate::engine::ops::release::{apply_reply, outcome, report_late_loss, send_release};
+use crate::engine::state::ReleaseJob;
+
+/// What follows an attempt.
+pub(super) enum Next<'a> {
+    /// The release was answered, or has failed permanently.
+    Done,
+    Retry(ActiveJob<'a>),
+    /// The client is stopping and the server does not reply, so its remaining holds are left to expire.
+    GiveUp,
+}
+
+/// Sends one release. After a temporary failure, also waits for the backoff delay.
+pub(super) async fn attempt<'a>(active: ActiveJob<'a>, stop: &CancellationToken) -> Next<'a> {
+    let context = active.context;
+    let job = &active.job;
+    // `not_before` delays the release of a lost quorum hold until its deadline, because the holder may not have noticed
+    // the loss yet. If the client stops first, the release is not sent, and the remaining votes expire.
+    if let Some(time) = job.not_before.filter(|time| context.now() < *time)
+        && stop.run_until_cancelled(context.clock.sleep_until(time)).await.is_none()
+    {
+        return Next::Done;
+    }
+    let result = send_release(context, job).await;
+    let next = settle(active, result, stop);
+    if let Next::Retry(active) = &next {
+        active.back_off(stop).await;
+    }
+    next
+}
+
+/// Sends a group of jobs for one name. It does not wait for a backoff delay, which would hold up the name's next group.
+pub(super) async fn attempt_group<'a>(
+    context: &'a Context,
+    keys: &Keys,
+    mut group: Vec<ActiveJob<'a>>,
+    stop: &CancellationToken,
+) -> Vec<Next<'a>> {
+    // Under overload, most grants go to waiters whose withdrawals are waiting for their group.
+    group.retain(|ActiveJob { job, .. }| {
+        !job.is_withdrawal || withdrawal::is_needed(context, job.owner.count)
+    });
+    let Some(backend) = context.backend.group_ops(keys) else { return Vec::new() };
+    let requests: Vec<_> = group.iter().map(|active| active.job.request()).collect();
+    let sent = context.now();
+    let results = backend.release_group(&requests, context.settings.command_timeout).await;
+    // The reply to one job can have the grant of another, which must arrive before that job ends its withdrawal.
+    let apply = |(active, result): (&ActiveJob<'_>, Result<_, _>)| {
+        result.map(|reply| apply_reply(context, &active.job, reply, sent))
+    };
+    let results: Vec<_> = group.iter().zip(results).map(apply).collect();
+    group.into_iter().zip(results).map(|(active, result)| settle(active, result, stop)).collect()
+}
+
+/// Decides from its `result` what follows an attempt.
+fn settle<'a>(
+    mut active: ActiveJob<'a>,
+    result: Result<ReleaseReply, BackendError>,
+    stop: &CancellationToken,
+) -> Next<'a> {
+    let context = active.context;
+    let job = &mut active.job;
+    let attempt = active.failures;
+    // A withdrawal is not retried, because its call has already reached its time limit or been dropped. If it has
+    // failed, a release removes the owner from the queue later.
+    if job.is_withdrawal {
+        // This reply means that the owner had no grant, and that the server has removed it from the queue.
+        active.left_queue = matches!(result, Ok(ReleaseReply::NotHeld { queued: true, .. }));
+        return Next::Done;
+    }
+    // Dropping `pending` lets the requests that wait for this release continue. The first attempt may have used a dead
+    // connection, so they wait for the second attempt too.
+    if attempt > 0 {
+        job.pending = None;
+    }
+    let error = match result {
+        Ok(reply) => {
+            // This task reports that the hold was already gone if:
+            // - its guard was dropped, so no caller sees the reply. `report_loss` then has its metrics label and
+            // deadline;
+            // - the deadline has not passed, since after it the lease may simply have expired while the job waited;
+            // - `outcome` finds a loss. Its second argument marks a retry, which never proves a loss because the first
+            //   attempt may have released the hold.
+            if let Some((class, deadline)) = &job.report_loss
+                && context.now() < *deadline
+                && let Outcome::Lost(reason) = outcome(&reply, attempt > 0)
+            {
+                report_late_loss(class, &job.keys, job.owner, reason);
+            }
+            return Next::Done;
+        }
+        Err(error) => error,
+    };
+    debug!(lock = job.keys.name(), owner = %job.owner, fault = %error, attempt, "a background release failed");
+    // Only a temporary error is worth a retry, or a refused login, which often lasts only while a password is changed.
+    // A client that is stopping gives up only after a second attempt, because the first may have used a dead
+    // connection.
+    if !error.may_recover() {
+        report_failure(context, job, &error);
+        return Next::Done;
+    } else if stop.is_cancelled() && attempt > 0 {
+        report_failure(context, job, &error);
+        return Next::GiveUp;
+    }
+    // A retry also makes the server reject any acquire request of this owner that arrives late.
+    job.tombstone = true;
+    active.failures = attempt.saturating_add(1);
+    Next::Retry(active)
+}
+
+/// Logs that the release of a hold will not be sent again, unless there was such a warning in the last minute.
+pub(super) fn report_failure(context: &Context, job: &ReleaseJob, cause: &dyn Display) {
+    // The server skips a queue entry that is left behind, or its grant expires within seconds.
+    if job.is_departure {
+        return;
+    }
+    let Some(releases) = context.failed_releases.lock().count(context.now()) else { return };
+    warn!(
+        lock = job.keys.name(),
+        releases,
+        "the client has given up a background release, so the lock may stay taken until its lease expires: {cause}"
+    );
+}
+
+/// Marks a job as finished and updates its owner when dropped, whether the job succeeded, panicked or never ran.
+pub(super) struct ActiveJob<'a> {
+    context: &'a Context,
+    pub(super) job: ReleaseJob,
+    /// The number of failed attempts, which determines the backoff delay.
+    pub(super) failures: u32,
+    /// The job is a withdrawal that has removed its owner from the queue, so the owner may need no release.
+    left_queue: bool,
+}
+
+impl<'a> ActiveJob<'a> {
+    pub(super) fn new(context: &'a Context, job: ReleaseJob) -> Self {
+        Self { context, job, failures: 0, left_queue: false }
+    }
+
+    /// Waits before a retry. Stopping cuts the delay short for one last attempt.
+    pub(super) async fn back_off(&self, stop: &CancellationToken) {
+        stop.run_until_cancelled(self.context.back_off(self.failures.saturating_sub(1))).await;
+    }
+
+    /// Returns `true` if the client currently has no connection to the server of this job's lock.
+    pub(super) fn is_unreachable(&self) -> bool {
+        // `ready` returns a future to wait on only during an outage. It is dropped here without being polled.
+        self.context.backend.ready(&self.job.keys, self.context.settings.command_timeout).is_some()
+    }
+}
+
+impl Drop for ActiveJob<'_> {
+    fn drop(&mut self) {
+        if self.job.is_withdrawal {
+            // Wakes the caller that waits for the withdrawal, or removes or releases an abandoned owner.
+            withdrawal::finish(self.context, self.job.owner.count, self.left_queue);
+        } else {
+            // Removes the entry that made the client ignore messages about this owner during its release.
+            self.context.table().end_release(self.job.owner.count);
+        }
+        // Closing the client waits until the count of unfinished releases is zero.
+        self.context.cleanup.release_finished();
+    }
+}
