@@ -19,7 +19,7 @@ use clap::{Parser, Subcommand};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::time::timeout;
 
-use self::figures::{BENCHMARKS, Benchmark};
+use self::figures::{BENCHMARKS, Benchmark, SaleSettings};
 use self::measure::{Failure, Results, describe_machine};
 use self::report::{Report, save};
 
@@ -56,6 +56,8 @@ enum Task {
     },
     /// Regenerate the report from the saved results, and print them beside the project's targets
     Page,
+    /// Send calls for one name at a fixed rate, and print the figures
+    Sale(SaleSettings),
     /// Install the other libraries and check that their drivers work
     Peers {
         /// Check only the libraries whose name contains this
@@ -99,6 +101,7 @@ fn main() -> ExitCode {
             write(&report).and(measured)
         }
         Some(Task::Page) => write(&Report::new(false)),
+        Some(Task::Sale(settings)) => run(figures::print_sale(settings)),
         Some(Task::Peers { name }) => run(peers::check(&name)),
         Some(Task::Driver { name, url }) => run(peers::serve(&name, &url)),
         Some(Task::Lead { url }) => run(figures::lead(&url)),

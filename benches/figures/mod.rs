@@ -1,5 +1,6 @@
 //! The benchmarks. Each one has a file with its measurements, targets and the known causes of misses.
 
+mod arrivals;
 mod capacity;
 mod cluster;
 mod costs;
@@ -13,10 +14,10 @@ mod held;
 mod loss;
 mod message;
 mod overload;
-mod overload_shared;
 mod peers;
 mod probe;
 mod requests;
+mod sale;
 mod server_cost;
 mod spawned;
 mod stop;
@@ -26,6 +27,7 @@ mod waiting;
 use std::pin::Pin;
 
 pub(crate) use self::election::lead;
+pub(crate) use self::sale::{Settings as SaleSettings, print as print_sale};
 use crate::measure::{Failure, Results};
 
 type Run<'a> = Pin<Box<dyn Future<Output = Result<(), Failure>> + 'a>>;
@@ -58,16 +60,15 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 17] = [
+pub(crate) const BENCHMARKS: [Benchmark; 16] = [
     Benchmark::new("peers_delayed", 330, |results| Box::pin(peers::delayed(results))).installing(),
     Benchmark::new("peers_loopback", 300, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("cluster", 50, |results| Box::pin(cluster::measure(results))).installing(),
     Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
     Benchmark::new("requests", 280, |results| Box::pin(requests::measure(results))).beside(&requests::PEERS),
     Benchmark::new("overload", 220, |results| Box::pin(overload::measure(results))).beside(&overload::PEERS),
-    Benchmark::new("overload_shared", 50, |results| Box::pin(overload_shared::measure(results))),
-    Benchmark::new("rush_shared", 35, |results| Box::pin(overload_shared::measure_rushes(results))),
-    Benchmark::new("server_cost", 70, |results| Box::pin(server_cost::measure(results)))
+    Benchmark::new("arrivals", 220, |results| Box::pin(arrivals::measure(results))).beside(&arrivals::PEERS),
+    Benchmark::new("server_cost", 160, |results| Box::pin(server_cost::measure(results)))
         .beside(&server_cost::PEERS),
     Benchmark::new("held", 110, |results| Box::pin(held::measure(results))),
     Benchmark::new("waiting", 130, |results| Box::pin(waiting::measure(results))),

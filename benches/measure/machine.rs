@@ -1,4 +1,4 @@
-//! Starts the server, describes the machine, and measures this process's CPU and memory usage.
+//! Starts the server, describes the machine, and measures a process's CPU and memory usage.
 
 use std::num::NonZero;
 use std::time::Duration;
@@ -37,8 +37,17 @@ pub(crate) fn cpu_time() -> f64 {
 
 /// Returns this process's resident memory, in bytes.
 pub(crate) fn resident_bytes() -> f64 {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    status_bytes("self", "VmRSS:")
+}
+
+/// Returns the most resident memory that a running process has had, in bytes.
+pub(crate) fn peak_resident_bytes(process: u32) -> f64 {
+    status_bytes(&process.to_string(), "VmHWM:")
+}
+
+fn status_bytes(process: &str, field: &str) -> f64 {
+    let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
+    let line = status.lines().find_map(|line| line.strip_prefix(field));
     line.and_then(|line| line.split_whitespace().next()?.parse().ok()).unwrap_or(0.0) * 1_024.0
 }
 

@@ -12,7 +12,9 @@ mod turns;
 pub(crate) use counts::info;
 pub(crate) use failure::{Failure, NO_BINARY};
 pub(crate) use link::DelayedLink;
-pub(crate) use machine::{cpu_time, describe_machine, resident_bytes, start_server, until_idle};
+pub(crate) use machine::{
+    cpu_time, describe_machine, peak_resident_bytes, resident_bytes, start_server, until_idle,
+};
 pub(crate) use results::{Curves, Plot, Results, Scale, Target};
 pub(crate) use stats::{Spread, float, median, percentile};
 pub(crate) use table::{Better, Cell, Table, format_number};

@@ -67,13 +67,6 @@ impl Table {
         self.rows.push((name.into(), cells.into_iter().map(Into::into).collect()));
     }
 
-    pub(crate) fn remove_column(&mut self, column: usize) {
-        self.columns.remove(column);
-        for (_, cells) in &mut self.rows {
-            cells.remove(column);
-        }
-    }
-
     pub(crate) fn cell(&self, name: &str, column: usize) -> Option<&Cell> {
         self.rows.iter().find(|(row, _)| row == name)?.1.get(column)
     }

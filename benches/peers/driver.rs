@@ -13,6 +13,7 @@ use super::libraries::{BASELINE_VARIABLE, Peer};
 use super::protocol::{Failure, now};
 use super::release::Release;
 use super::rush::{Rush, Tally};
+use super::sale::{Sale, Sales};
 
 /// The time allowed beyond a command's own duration. It is twice the longest lease that a waiter may wait
 /// for.
@@ -86,6 +87,11 @@ impl Driver {
         &self.version
     }
 
+    /// Returns the ID of the process.
+    pub(crate) fn process_id(&self) -> Result<u32, Failure> {
+        Ok(self.process.id().ok_or_else(|| format!("{} has exited", self.name))?)
+    }
+
     /// Times `count` acquire and release pairs, shared among `tasks` tasks that each have their own lock.
     pub(crate) async fn pairs(&mut self, lock: &str, tasks: u32, count: u32) -> Result<Duration, Failure> {
         self.send(&format!("pairs {lock} {tasks} {count}")).await?;
@@ -142,6 +148,30 @@ impl Driver {
             return Err(format!("{}: rush {reply}", self.name).into());
         };
         Ok(Tally { holds, busy, errors })
+    }
+
+    /// Makes calls arrive at a fixed rate. Some may outlast the command, so do not use the driver afterwards.
+    pub(crate) async fn sale(&mut self, sale: &Sale) -> Result<Sales, Failure> {
+        let Sale { locks, room, job, rate, wait, from, until, .. } = sale;
+        let locks = locks.join(",");
+        let [hold, limit, patience] = [sale.hold, sale.limit, sale.patience].map(|time| time.as_micros());
+        self.send(&format!(
+            "sale {locks} {room} {job} {rate} {hold} {wait:?} {limit} {from} {until} {patience}"
+        ))
+        .await?;
+        let duration = Duration::from_nanos(until.saturating_sub(now())) + sale.patience;
+        let reply = self.expect_reply("sale", duration + TIMEOUT).await?;
+        let [holds, errors, lost_jobs, longest_call, recovery] = reply.split(' ').collect::<Vec<_>>()[..]
+        else {
+            return Err(format!("{}: sale {reply}", self.name).into());
+        };
+        Ok(Sales {
+            holds: holds.parse()?,
+            errors: errors.parse()?,
+            lost_jobs: lost_jobs.parse()?,
+            longest_call: Duration::from_micros(longest_call.parse()?),
+            recovery: Duration::from_micros(recovery.parse()?),
+        })
     }
 
     /// Acquires and keeps a lock, which the library renews if it can. Returns the time of acquisition.

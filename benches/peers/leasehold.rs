@@ -1,8 +1,9 @@
-//! leasehold with its defaults except for the lease. Its driver is part of this program, which saves a second build.
+//! leasehold with its defaults except for the lease and the options in a lock's name. Its driver is part of this
+//! program, which saves a second build.
 
 use std::time::Duration;
 
-use leasehold::{Error, ErrorKind, Guard, Lock, RwLock, Semaphore};
+use leasehold::{Error, ErrorKind, Guard, Lock, Outcome, RwLock, Semaphore};
 
 use super::protocol::{self, Failure, Peer};
 
@@ -34,6 +35,15 @@ impl Handle {
         }
     }
 
+    fn max_waiters(self, limit: u32) -> Result<Self, Error> {
+        match self {
+            Self::Lock(lock) => lock.max_waiters(limit).map(Self::Lock),
+            Self::Semaphore(semaphore) => semaphore.max_waiters(limit).map(Self::Semaphore),
+            Self::Reader(lock) => lock.max_waiters(limit).map(Self::Reader),
+            Self::Writer(lock) => lock.max_waiters(limit).map(Self::Writer),
+        }
+    }
+
     async fn acquire(&self) -> Result<Guard, Error> {
         match self {
             Self::Lock(lock) => lock.acquire().await,
@@ -55,11 +65,25 @@ impl Peer for Client {
     }
 
     fn lock(&self, name: &str) -> Result<Handle, Failure> {
-        Ok(match name.split_once(':') {
-            Some(("semaphore", name)) => Handle::Semaphore(self.0.semaphore(name, 1)?),
+        let (name, options) = name.split_once('?').unwrap_or((name, ""));
+        let option = |key: &str| {
+            let value = options.split('?').find_map(|option| option.strip_prefix(key)?.strip_prefix('='));
+            value.map(str::parse::<u32>).transpose()
+        };
+        let handle = match name.split_once(':') {
+            Some(("semaphore", name)) => {
+                Handle::Semaphore(self.0.semaphore(name, option("permits")?.unwrap_or(1))?)
+            }
             Some(("reader", name)) => Handle::Reader(self.0.rw_lock(name)?),
             Some(("writer", name)) => Handle::Writer(self.0.rw_lock(name)?),
-            _ => Handle::Lock(self.0.lock(name)?),
+            _ => Handle::Lock(match option("lease")? {
+                Some(lease) => self.0.lock(name)?.renewed(Duration::from_millis(lease.into()))?,
+                None => self.0.lock(name)?,
+            }),
+        };
+        Ok(match option("max_waiters")? {
+            Some(limit) => handle.max_waiters(limit)?,
+            None => handle,
         })
     }
 
@@ -74,9 +98,15 @@ impl Peer for Client {
         }
     }
 
+    fn is_queue_full(failure: &Failure) -> bool {
+        failure.downcast_ref::<Error>().is_some_and(|error| error.kind() == ErrorKind::QueueFull)
+    }
+
     async fn release(guard: Guard) -> Result<(), Failure> {
-        let _ = guard.release().await?;
-        Ok(())
+        match guard.release().await? {
+            Outcome::Lost(reason) => Err(reason.into()),
+            _ => Ok(()),
+        }
     }
 
     async fn lost(guard: &Guard) {

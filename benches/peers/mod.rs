@@ -11,6 +11,8 @@ mod protocol;
 mod release;
 #[path = "cargo/src/rush.rs"]
 mod rush;
+#[path = "cargo/src/sale.rs"]
+mod sale;
 #[cfg_attr(target_os = "linux", path = "cargo/src/timer.rs")]
 #[cfg_attr(not(target_os = "linux"), path = "no_timer.rs")]
 mod timer;
@@ -22,4 +24,5 @@ pub(crate) use self::libraries::{LEASEHOLD, Peer, baseline, install, peers};
 pub(crate) use self::protocol::now;
 pub(crate) use self::release::Release;
 pub(crate) use self::rush::{Rush, Tally, Wait};
+pub(crate) use self::sale::{Sale, Sales};
 pub(crate) use self::timer::Timer;

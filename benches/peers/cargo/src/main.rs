@@ -9,6 +9,7 @@ mod release;
 mod rlock;
 mod rslock;
 mod rush;
+mod sale;
 mod timer;
 
 use std::env;

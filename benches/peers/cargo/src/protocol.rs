@@ -13,9 +13,13 @@ use tokio::time::{sleep, timeout};
 
 use super::release::Release;
 use super::rush::{Rush, Tally, Wait};
+use super::sale::Sale;
 use super::timer::Timer;
 
 pub(crate) type Failure = Box<dyn Error + Send + Sync>;
+
+/// The lease of every command but `hold`.
+pub(crate) const LEASE: Duration = Duration::from_secs(30);
 
 /// One client of the library.
 pub(crate) trait Peer: Sized + Send + Sync + 'static {
@@ -35,6 +39,10 @@ pub(crate) trait Peer: Sized + Send + Sync + 'static {
     ) -> impl Future<Output = Result<Option<Self::Guard>, Failure>> + Send {
         async { Err("this driver has no limited wait".into()) }
     }
+    /// Returns whether [`acquire`](Self::acquire) failed because the library limits the number of waiters.
+    fn is_queue_full(_: &Failure) -> bool {
+        false
+    }
     fn release(guard: Self::Guard) -> impl Future<Output = Result<(), Failure>> + Send;
     /// Completes when the library reports that the lock is lost.
     async fn lost(_: &Self::Guard) {
@@ -44,7 +52,7 @@ pub(crate) trait Peer: Sized + Send + Sync + 'static {
 
 /// Runs commands from standard input until it ends.
 pub(crate) async fn serve<P: Peer>(name: &str, version: &str, url: &str) -> Result<(), Failure> {
-    let client = Arc::new(P::connect(url, Duration::from_secs(30)).await?);
+    let client = Arc::new(P::connect(url, LEASE).await?);
     println!("ready {name} {version}");
     let mut commands = BufReader::new(stdin()).lines();
     while let Some(line) = commands.next_line().await? {
@@ -63,6 +71,9 @@ pub(crate) async fn serve<P: Peer>(name: &str, version: &str, url: &str) -> Resu
                 let (tasks, wait, from, until) =
                     (tasks.parse()?, wait.parse()?, from.parse()?, until.parse()?);
                 rush(&*client, lock, Rush { tasks, hold, wait, limit, from, until }).await
+            }
+            ["sale", arguments @ ..] => {
+                Sale::parse(arguments)?.run::<P>(url).await.map(|sales| println!("sale {sales}"))
             }
             ["hold", lock, lease] => {
                 hold::<P>(url, lock, Duration::from_millis(lease.parse()?), &mut commands).await

@@ -18,7 +18,11 @@ impl Peer for Client {
     type Guard = LockGuard;
 
     async fn connect(url: &str, lease: Duration) -> Result<Self, Failure> {
-        Ok(Self(Arc::new(LockManager::new(vec![url])), lease))
+        let manager = match url.strip_prefix("redis-cluster://") {
+            Some(seed) => LockManager::new_cluster(vec![format!("redis://{seed}")])?,
+            None => LockManager::new(vec![url]),
+        };
+        Ok(Self(Arc::new(manager), lease))
     }
 
     fn lock(&self, name: &str) -> Result<Self::Lock, Failure> {
