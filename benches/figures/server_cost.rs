@@ -1,4 +1,4 @@
-//! Measures the server's CPU time and commands for a free pair and for a refused wait on each primitive.
+//! Measures the server's CPU time and commands for pairs and for refused waits on each primitive.
 //!
 //! If `LEASEHOLD_BASELINE` is the path of another build of this program, that build's leasehold takes part in the same
 //! rounds. Its rows are printed and not saved.
@@ -10,7 +10,7 @@ use leasehold_testkit::Admin;
 
 use crate::measure::Better::Lower;
 use crate::measure::{
-    Failure, Results, Table, Target, format_number, info, median, start_server, until_idle,
+    Cell, Failure, Results, Table, Target, format_number, info, median, start_server, until_idle,
 };
 use crate::peers::{Driver, LEASEHOLD, Peer, Rush, Tally, Wait, baseline, now, peers};
 
@@ -20,6 +20,7 @@ const ROUNDS: usize = 3;
 const PAIR_TASKS: u32 = 64;
 const PAIRS: u32 = 4_096;
 const WAITERS: u32 = 100;
+const CROWD: u32 = 500;
 const LIMIT: Duration = Duration::from_millis(150);
 const WAIT_ROUND: Duration = Duration::from_millis(750);
 /// Outlasts the benchmark, because Redisson does not renew a permit.
@@ -27,7 +28,9 @@ const HOLDER_LEASE: Duration = Duration::from_secs(10 * 60);
 
 // The columns of the table that have targets.
 const PAIR_TIME: usize = 0;
-const WAIT_TIME: usize = 2;
+const SHARED_PAIR_TIME: usize = 2;
+const WAIT_TIME: usize = 4;
+const CROWD_TIME: usize = 6;
 
 #[derive(Clone, Copy)]
 struct Primitive {
@@ -36,13 +39,21 @@ struct Primitive {
     prefix: &'static str,
     /// The prefix for the hold that keeps the waiters out.
     holder_prefix: &'static str,
+    /// The options with which one name admits all tasks and another holder. `None` if holds are exclusive.
+    shared_options: Option<&'static str>,
 }
 
-const LOCK: Primitive = Primitive { name: "Lock", prefix: "", holder_prefix: "" };
-const SEMAPHORE: Primitive =
-    Primitive { name: "Semaphore", prefix: "semaphore:", holder_prefix: "semaphore:" };
-const READER: Primitive = Primitive { name: "Reader", prefix: "reader:", holder_prefix: "writer:" };
-const WRITER: Primitive = Primitive { name: "Writer", prefix: "writer:", holder_prefix: "writer:" };
+const LOCK: Primitive = Primitive { name: "Lock", prefix: "", holder_prefix: "", shared_options: None };
+const SEMAPHORE: Primitive = Primitive {
+    name: "Semaphore",
+    prefix: "semaphore:",
+    holder_prefix: "semaphore:",
+    shared_options: Some("?permits=100"),
+};
+const READER: Primitive =
+    Primitive { name: "Reader", prefix: "reader:", holder_prefix: "writer:", shared_options: Some("") };
+const WRITER: Primitive =
+    Primitive { name: "Writer", prefix: "writer:", holder_prefix: "writer:", shared_options: None };
 const PRIMITIVES: [Primitive; 4] = [LOCK, SEMAPHORE, READER, WRITER];
 
 impl Primitive {
@@ -101,14 +112,19 @@ fn table(libraries: &[Library]) -> Table {
     let columns = [
         ("Pair, CPU", "µs", Lower),
         ("Pair, commands", "", Lower),
+        ("Shared pair, CPU", "µs", Lower),
+        ("Shared pair, commands", "", Lower),
         ("Refused wait, CPU", "µs", Lower),
         ("Refused wait, commands", "", Lower),
+        ("In a crowd, CPU", "µs", Lower),
+        ("In a crowd, commands", "", Lower),
     ];
     let mut table = Table::new("Primitive", &columns);
     for (index, primitive) in PRIMITIVES.into_iter().enumerate() {
         for library in libraries {
-            let Case { pairs, waits, .. } = &library.cases[index];
-            table.push(&primitive.row(library.name), [pairs.medians(), waits.medians()].concat());
+            let Costs { pairs, shared_pairs, waits, crowd } = &library.cases[index].costs;
+            let cells = [pairs, shared_pairs, waits, crowd].into_iter().flat_map(Samples::medians);
+            table.push(&primitive.row(library.name), cells);
         }
     }
     table
@@ -135,6 +151,18 @@ fn check_targets(table: &Table, results: &mut Results) {
             results.target(&label, time(primitive) / time(LOCK), "×", Target::AtMost(most), "");
         }
     }
+    let crowds = PRIMITIVES.map(|primitive| (primitive, "refused wait in a crowd", CROWD_TIME));
+    for (primitive, operation, column) in
+        crowds.into_iter().chain([(SEMAPHORE, "shared pair", SHARED_PAIR_TIME)])
+    {
+        let [own, peer] =
+            [LEASEHOLD.name, PEERS[0]].map(|library| table.number(&primitive.row(library), column));
+        // Redisson is absent from a quick run, and is reported as missing if it failed.
+        if !peer.is_nan() {
+            let label = format!("{}, server CPU per {operation} vs {}", primitive.name, PEERS[0]);
+            results.target(&label, own / peer, "×", Target::AtMost(0.5), "");
+        }
+    }
 }
 
 /// One library's processes and samples.
@@ -153,18 +181,21 @@ impl Library {
         // This round loads the scripts, creates Redisson's semaphores and warms up the code that waits.
         library.round(admin).await?;
         for case in &mut library.cases {
-            case.pairs = Samples::default();
-            case.waits = Samples::default();
+            case.costs = Costs::default();
         }
         Ok(library)
     }
 
     async fn round(&mut self, admin: &mut Admin) -> Result<(), Failure> {
         for case in &mut self.cases {
-            case.waits.add(admin, refused_waits(&mut self.driver, &case.lock)).await?;
+            case.costs.waits.add(admin, refused_waits(&mut self.driver, &case.lock, WAITERS)).await?;
+            case.costs.crowd.add(admin, refused_waits(&mut self.driver, &case.lock, CROWD)).await?;
         }
         for case in &mut self.cases {
-            case.pairs.add(admin, free_pairs(&mut self.driver, &case.lock)).await?;
+            case.costs.pairs.add(admin, free_pairs(&mut self.driver, &case.lock)).await?;
+            if let Some((lock, _)) = &case.shared {
+                case.costs.shared_pairs.add(admin, shared_pairs(&mut self.driver, lock)).await?;
+            }
         }
         Ok(())
     }
@@ -176,8 +207,17 @@ struct Case {
     lock: String,
     /// Holds the lock in all rounds.
     _holder: Driver,
+    /// The name that the shared pairs use, and another holder of it.
+    shared: Option<(String, Driver)>,
+    costs: Costs,
+}
+
+#[derive(Default)]
+struct Costs {
     pairs: Samples,
+    shared_pairs: Samples,
     waits: Samples,
+    crowd: Samples,
 }
 
 impl Case {
@@ -187,7 +227,14 @@ impl Case {
         let mut holder = peer.connect(url).await?;
         holder.hold(&format!("{}{name}", primitive.holder_prefix), HOLDER_LEASE).await?;
         let lock = format!("{}{name}", primitive.prefix);
-        Ok(Self { lock, _holder: holder, pairs: Samples::default(), waits: Samples::default() })
+        let mut shared = None;
+        if let Some(options) = primitive.shared_options {
+            let lock = format!("{lock}-shared{options}");
+            let mut holder = peer.connect(url).await?;
+            holder.hold(&lock, HOLDER_LEASE).await?;
+            shared = Some((lock, holder));
+        }
+        Ok(Self { lock, _holder: holder, shared, costs: Costs::default() })
     }
 }
 
@@ -197,11 +244,17 @@ async fn free_pairs(driver: &mut Driver, lock: &str) -> Result<u32, Failure> {
     Ok(PAIRS)
 }
 
+/// Runs one round of pairs on one name, and returns their number.
+async fn shared_pairs(driver: &mut Driver, lock: &str) -> Result<u32, Failure> {
+    driver.shared_pairs(lock, PAIR_TASKS, PAIRS).await?;
+    Ok(PAIRS)
+}
+
 /// Runs one round of waits for a held lock, and returns their number.
-async fn refused_waits(driver: &mut Driver, lock: &str) -> Result<u32, Failure> {
+async fn refused_waits(driver: &mut Driver, lock: &str, tasks: u32) -> Result<u32, Failure> {
     let from = now();
     let until = from + u64::try_from(WAIT_ROUND.as_nanos())?;
-    let rush = Rush { tasks: WAITERS, hold: LIMIT, wait: Wait::Limited, limit: LIMIT, from, until };
+    let rush = Rush { tasks, hold: LIMIT, wait: Wait::Limited, limit: LIMIT, from, until };
     let Tally { holds, busy, errors } = driver.rush(lock, rush).await?;
     if holds > 0 || errors > 0 {
         return Err(
@@ -209,7 +262,7 @@ async fn refused_waits(driver: &mut Driver, lock: &str) -> Result<u32, Failure> 
         );
     }
     // The last wait of each task ends after `until`, so the driver does not count it.
-    Ok(busy + WAITERS)
+    Ok(busy + tasks)
 }
 
 /// The server's cost of one operation, in each round.
@@ -235,7 +288,10 @@ impl Samples {
         Ok(())
     }
 
-    fn medians(&self) -> [f64; 2] {
-        [median(&self.cpu_times), median(&self.commands)]
+    fn medians(&self) -> [Cell; 2] {
+        let cell = |samples: &[f64]| {
+            if samples.is_empty() { Cell::Text("–".into()) } else { median(samples).into() }
+        };
+        [cell(&self.cpu_times), cell(&self.commands)]
     }
 }

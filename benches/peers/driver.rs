@@ -98,6 +98,17 @@ impl Driver {
         Ok(Duration::from_nanos(self.expect_reply("pairs", TIMEOUT).await?.parse()?))
     }
 
+    /// Like [`pairs`](Self::pairs), but all tasks use one lock.
+    pub(crate) async fn shared_pairs(
+        &mut self,
+        lock: &str,
+        tasks: u32,
+        count: u32,
+    ) -> Result<Duration, Failure> {
+        self.send(&format!("shared {lock} {tasks} {count}")).await?;
+        Ok(Duration::from_nanos(self.expect_reply("pairs", TIMEOUT).await?.parse()?))
+    }
+
     /// Times `count` requests, shared among `tasks` tasks, until the last release has ended. Each request has its
     /// own lock.
     pub(crate) async fn requests(

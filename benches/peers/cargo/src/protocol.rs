@@ -58,7 +58,12 @@ pub(crate) async fn serve<P: Peer>(name: &str, version: &str, url: &str) -> Resu
     while let Some(line) = commands.next_line().await? {
         let arguments: Vec<&str> = line.split_whitespace().collect();
         let result = match arguments.as_slice() {
-            ["pairs", lock, tasks, count] => pairs(&*client, lock, tasks.parse()?, count.parse()?).await,
+            ["pairs", lock, tasks, count] => {
+                pairs(&*client, |task| format!("{lock}-{task}"), tasks.parse()?, count.parse()?).await
+            }
+            ["shared", lock, tasks, count] => {
+                pairs(&*client, |_| (*lock).to_owned(), tasks.parse()?, count.parse()?).await
+            }
             ["requests", lock, tasks, count, release] => {
                 requests(&client, lock, tasks.parse()?, count.parse()?, release.parse()?).await
             }
@@ -88,8 +93,14 @@ pub(crate) async fn serve<P: Peer>(name: &str, version: &str, url: &str) -> Resu
     Ok(())
 }
 
-async fn pairs<P: Peer>(client: &P, lock: &str, tasks: u64, count: u64) -> Result<(), Failure> {
-    let locks = (0..tasks).map(|task| client.lock(&format!("{lock}-{task}")));
+/// Runs pairs in several tasks. `name` returns the name of a task's lock.
+async fn pairs<P: Peer>(
+    client: &P,
+    name: impl Fn(u64) -> String,
+    tasks: u64,
+    count: u64,
+) -> Result<(), Failure> {
+    let locks = (0..tasks).map(|task| client.lock(&name(task)));
     let locks: Vec<P::Lock> = locks.collect::<Result<_, _>>()?;
     let started = now();
     let mut running = JoinSet::new();

@@ -14,6 +14,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.IntFunction;
 
 /**
  * The driver of the peers in Java: {@code Driver PEER redis://ADDRESS} speaks the protocol of ../README.md.
@@ -50,7 +51,9 @@ public final class Driver {
             String[] said = line.split(" ");
             try {
                 switch (said[0]) {
-                    case "pairs" -> pairs(client, said[1], Integer.parseInt(said[2]), Long.parseLong(said[3]));
+                    case "pairs" -> pairs(client, task -> said[1] + "-" + task, Integer.parseInt(said[2]),
+                            Long.parseLong(said[3]));
+                    case "shared" -> pairs(client, task -> said[1], Integer.parseInt(said[2]), Long.parseLong(said[3]));
                     case "requests" -> requests(client, said[1], Integer.parseInt(said[2]), Long.parseLong(said[3]),
                             said[4]);
                     case "turns" -> turns(client, said[1], Integer.parseInt(said[2]), Long.parseLong(said[3]),
@@ -68,13 +71,13 @@ public final class Driver {
         System.exit(0);
     }
 
-    private static void pairs(Peer client, String name, int tasks, long count) throws Exception {
+    private static void pairs(Peer client, IntFunction<String> name, int tasks, long count) throws Exception {
         List<Callable<Long>> work = new ArrayList<>();
         // The time excludes starting and stopping the threads.
         long[] began = new long[1];
         CyclicBarrier start = new CyclicBarrier(tasks, () -> began[0] = System.nanoTime());
         for (int task = 0; task < tasks; task++) {
-            Lock lock = client.lock(name + "-" + task);
+            Lock lock = client.lock(name.apply(task));
             // These shares add up to `count`.
             long share = (count + task) / tasks;
             work.add(() -> {

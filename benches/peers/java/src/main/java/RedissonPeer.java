@@ -43,12 +43,17 @@ final class RedissonPeer implements Driver.Peer {
         int start = name.indexOf(':') + 1;
         String rest = name.substring(start);
         return switch (name.substring(0, start)) {
-            case "semaphore:" -> semaphores.computeIfAbsent(rest,
-                    key -> new RedissonPermit(client.getPermitExpirableSemaphore(key), lease));
+            case "semaphore:" -> semaphores.computeIfAbsent(rest, this::semaphore);
             case "reader:" -> client.getReadWriteLock(rest).readLock();
             case "writer:" -> client.getReadWriteLock(rest).writeLock();
             default -> fair ? client.getFairLock(name) : client.getLock(name);
         };
+    }
+
+    private Lock semaphore(String nameAndOption) {
+        String[] parts = nameAndOption.split("\\?permits=");
+        int permits = parts.length > 1 ? Integer.parseInt(parts[1]) : 1;
+        return new RedissonPermit(client.getPermitExpirableSemaphore(parts[0]), permits, lease);
     }
 
     @Override

@@ -3,7 +3,7 @@ import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
 import org.redisson.api.RPermitExpirableSemaphore;
 
-/** A semaphore of one permit, with the methods of a lock that the driver calls. Redisson does not renew a permit. */
+/** One permit of a semaphore, with the methods of a lock that the driver calls. Redisson does not renew a permit. */
 final class RedissonPermit implements Lock {
     private final RPermitExpirableSemaphore semaphore;
     /** In milliseconds. */
@@ -11,8 +11,8 @@ final class RedissonPermit implements Lock {
     /** The ID of the permit that this thread holds. */
     private final ThreadLocal<String> permit = new ThreadLocal<>();
 
-    RedissonPermit(RPermitExpirableSemaphore semaphore, long lease) {
-        semaphore.trySetPermits(1);
+    RedissonPermit(RPermitExpirableSemaphore semaphore, int permits, long lease) {
+        semaphore.trySetPermits(permits);
         this.semaphore = semaphore;
         this.lease = lease;
     }
