@@ -183,6 +183,9 @@ mod pages {
     #[doc = include_str!("../../../docs/nested-calls.md")]
     mod nested_calls {}
 
+    #[doc = include_str!("../../../docs/cache.md")]
+    mod cache {}
+
     #[doc = include_str!("../../../docs/leases.md")]
     mod leases {}
 
