@@ -6,7 +6,7 @@
 use std::pin::Pin;
 use std::time::Duration;
 
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::base::Keys;
 use crate::engine::context::Context;
@@ -14,9 +14,13 @@ use crate::engine::context::Context;
 /// The fixed part of the grace period. It covers a new connection, and the delays of a busy machine.
 const GRACE: Duration = Duration::from_millis(500);
 
-/// The grace period is counted in this many ticks. A late tick delays the rest, so the time in which the caller's runtime
-/// is blocked or saturated, and cannot read a reply, does not count against the server.
-const GRACE_TICKS: u32 = 50;
+/// The grace period is counted in ticks of this length. A late tick counts for less, so the time in which the caller's
+/// runtime is blocked or saturated, and cannot read a reply, does not count against the server. With shorter ticks, the
+/// timers of a crowd would themselves saturate the runtime while the server stalls.
+const GRACE_TICK: Duration = Duration::from_millis(100);
+
+/// The least that a late tick counts for, so that the grace period ends on any runtime.
+const MIN_GRACE_TICK: Duration = Duration::from_millis(10);
 
 /// A server counts as answering until its next reply is overdue by this time. It is shorter than the grace period, so a
 /// server that has been silent since the limit does not extend the call.
@@ -88,15 +92,15 @@ impl TimeLimit {
         if let Some(output) = self.run(&mut call).await {
             return Some(output);
         }
-        let mut ticks = interval(GRACE / GRACE_TICKS);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        // The first tick is immediate.
-        for _ in 0..=GRACE_TICKS {
-            tokio::select! {
-                biased;
-                output = &mut call => return Some(output),
-                _ = ticks.tick() => {}
+        let mut grace_left = GRACE;
+        while !grace_left.is_zero() {
+            let tick = grace_left.min(GRACE_TICK);
+            let due = Instant::now() + tick;
+            if let Ok(output) = timeout_at(due, &mut call).await {
+                return Some(output);
             }
+            let lateness = due.elapsed();
+            grace_left = grace_left.saturating_sub(tick.saturating_sub(lateness).max(MIN_GRACE_TICK));
         }
         // The round trip is read only now, because the call may have opened the first connection.
         let round_trips = context.backend.status(keys).round_trip * GRACE_ROUND_TRIPS;
@@ -108,12 +112,10 @@ impl TimeLimit {
         // A server that answers other requests is slow, but has no outage. The request then gets its whole timeout.
         let while_server_replies = async {
             // `next_reply_due` is the time of the server's latest reply, plus the time which that reply took.
-            while context
-                .backend
-                .next_reply_due(keys)
-                .is_some_and(|due| context.now().since(due) < MAX_SILENCE)
+            while let Some(due) = context.backend.next_reply_due(keys)
+                && context.now() < due + MAX_SILENCE
             {
-                sleep(GRACE / GRACE_TICKS).await;
+                context.clock.sleep_until(due + MAX_SILENCE).await;
             }
         };
         tokio::select! {

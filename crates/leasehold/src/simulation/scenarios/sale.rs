@@ -287,3 +287,21 @@ fn a_crowd_that_leaves_does_not_delay_the_release_of_a_hold() {
         scene.assert_clean(&["job"]);
     });
 }
+
+/// While the server stalls, every call of a crowd is in its grace period.
+#[test]
+fn a_call_wakes_rarely_during_its_grace_period() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let (peer, _holder) = blocked_peer(&scene).await;
+        scene.world.network().machines[0].is_frozen = true;
+        let lock = peer.client().lock(NAME).unwrap().max_wait(LIMIT);
+        let mut call = Box::pin(lock.acquire());
+        let mut polls = 0;
+        let result = std::future::poll_fn(|task| {
+            polls += 1;
+            call.as_mut().poll(task)
+        });
+        assert_eq!(result.await.unwrap_err().kind(), ErrorKind::TimedOut);
+        assert!(polls <= 12, "{polls} polls");
+    });
+}
