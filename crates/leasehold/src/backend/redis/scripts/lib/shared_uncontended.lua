@@ -42,12 +42,11 @@ local function add_further_hold(keys, offset, request, record, now, stamp)
 end
 
 -- Makes the caller a holder if its share is free and no waiter is queued. Returns the token as a string, or nil.
--- `records` caches the records to which this script has added a hold. Its first write is INCR, unless it first purges
--- expired holds.
+-- `records` caches, by kind and name, the records to which this script has added a hold. Its first write is INCR, unless
+-- it first purges expired holds.
 local function acquire_if_room(keys, offset, request, records, now, stamp)
   local name, fence, queue, waiters, size = unpack(keys, offset + 1, offset + 5)
-  local cache_key = request.kind .. name
-  local record = records[cache_key]
+  local record = records[request.kind][name]
   if not record and redis.call('EXISTS', name, queue, waiters, size) == 0 then
     local fits = tonumber(request.share) <= tonumber(request.capacity)
     return fits and add_first_hold(name, fence, request, now, stamp) and stamp or nil
@@ -56,8 +55,21 @@ local function acquire_if_room(keys, offset, request, records, now, stamp)
   end
   --@include add_further_hold
   local token_str, updated = add_further_hold(keys, offset, request, record, now, stamp)
-  records[cache_key] = token_str and updated or record
+  records[request.kind][name] = token_str and updated or record
   return token_str
+end
+
+-- Removes the `share` of `owner` from a record that has other holds. Returns false and changes nothing if one of those
+-- may have expired, because only the general path purges them.
+local function shrink_record(name, owner, share, used_field, now)
+  local rest = (tonumber(string.sub(used_field, 2)) or 0) - share
+  local first_expiry = tonumber(string.sub(redis.call('HGET', name, 'first') or '', 2)) or 0
+  if rest <= 0 or first_expiry <= now then
+    return false
+  end
+  redis.call('HDEL', name, owner)
+  redis.call('HSET', name, 'used', 'u' .. format_int(rest))
+  return true
 end
 
 -- Ends the unexpired hold of `owner` if no waiter is queued. Returns whether it did, and changes nothing otherwise. Its
@@ -72,16 +84,10 @@ local function release_if_no_queue(keys, offset, owner, now)
   if not share or tonumber(expires) <= now then
     return false
   end
-  local totals = redis.call('HMGET', name, 'used', 'first')
-  local used = (tonumber(string.sub(totals[1] or '', 2)) or 0) - share
-  if used == 0 then
+  local used = redis.call('HGET', name, 'used') or ''
+  if used == 'u' .. share then
     redis.call('DEL', name)
-  elseif used > 0 and (tonumber(string.sub(totals[2] or '', 2)) or 0) > now then
-    --@include format_int
-    redis.call('HDEL', name, owner)
-    redis.call('HSET', name, 'used', 'u' .. format_int(used))
-  else
-    -- Another hold may have expired, which the general path purges.
+  elseif not shrink_record(name, owner, share, used, now) then
     return false
   end
   if has_only_waiters_hash then

@@ -27,7 +27,7 @@ if (kind == 's' or kind == 'r') and fence_ttl ~= '0' then
   local request = {
     owner = owner, kind = kind, share = share, capacity = capacity, lease = lease, who = who, fence_ttl = fence_ttl,
   }
-  local token_str = acquire_if_room(KEYS, 0, request, {}, now, stamp)
+  local token_str = acquire_if_room(KEYS, 0, request, {[kind] = {}}, now, stamp)
   if token_str then
     return format_metadata(token_str, stamp, lease)
   end

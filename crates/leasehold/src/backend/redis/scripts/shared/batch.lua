@@ -13,21 +13,22 @@ local fence_ttl, acquisitions, owner_prefix = ARGV[1], tonumber(ARGV[2]), ARGV[3
 
 --@include server_time add_further_hold acquire_if_room release_if_no_queue
 local now, stamp = server_time()
-local letters, tokens, records, skipped = {}, {''}, {}, {}
+local letters, tokens, records, skipped = {}, {''}, {s = {}, r = {}}, {}
+-- One table serves all requests, which saves an allocation for each.
+local request = {fence_ttl = fence_ttl}
 for owner_number in string.gmatch(ARGV[4], '%d+') do
   local owner, offset = owner_prefix .. owner_number, 5 * #letters
   local letter
   if #letters < acquisitions then
-    local kind, share, capacity, lease, who = unpack(ARGV, offset + 5, offset + 9)
-    local request = {
-      owner = owner, kind = kind, share = share, capacity = capacity, lease = lease, who = who, fence_ttl = fence_ttl,
-    }
-    -- A small share must not overtake a larger one that was skipped.
+    request.owner = owner
+    request.kind, request.share, request.capacity, request.lease, request.who = unpack(ARGV, offset + 5, offset + 9)
     local name = KEYS[offset + 1]
     local token_str = not skipped[name] and acquire_if_room(KEYS, offset, request, records, now, stamp)
-    skipped[name] = not token_str
     letter = not token_str and 'n' or token_str == stamp and 'y' or 't'
-    if letter == 't' then
+    if not token_str then
+      -- A later, smaller share must not overtake this one.
+      skipped[name] = true
+    elseif letter == 't' then
       tokens[#tokens + 1] = token_str
     end
   else
