@@ -86,13 +86,13 @@ async fn expired_grant_moves_the_lock_to_another_client() {
     let other = a.new_owner();
     let reply = a.acquire(&keys, other, Mode::Try).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Busy(_)), "{:?}", reply.body);
-    assert_eq!(quick.next_grant().await.owner, next, "the late client's second waiter is skipped");
+    assert_eq!(quick.next_grant().await.owner, next, "the slow client's second waiter is skipped");
     assert_eq!(
         admin_call(&mut admin, &["HEXISTS", &keys.waiters().concat(), "g"]).await.int(),
         1,
         "the new grant"
     );
-    // The slow waiter rejoins at its old position, and its client is no longer late.
+    // The slow waiter rejoins at its old position, and its client is no longer skipped.
     let reply = slow.acquire(&keys, slow_waiter, Mode::Wait(Some(ticket))).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Queued { position: 0, requeued: true, .. }));
     quick.release(&keys, next).await;

@@ -69,3 +69,37 @@ fn ten_stopped_waiters_cause_one_bounded_delay() {
         });
     }
 }
+
+#[test]
+fn stopped_client_blocks_the_lock_for_one_claim_time_however_many_waiters_it_has() {
+    for is_shared in [false, true] {
+        Rig::run(async |rig| {
+            let handle = |client: &crate::Client| {
+                let lock = client.lock("a").unwrap().renewed(SHORT_LEASE).unwrap();
+                if is_shared { shared(&lock, crate::backend::api::Share::WRITER) } else { lock }
+            };
+            let holder = hold(&handle(&rig.client)).await;
+            let (process, client) = rig.other().await;
+            let served = std::sync::Arc::new(parking_lot::Mutex::new(Vec::new()));
+            for index in 0..20 {
+                let lock = handle(&client);
+                let served = served.clone();
+                process.spawn(async move {
+                    let _guard = lock.acquire().await.unwrap();
+                    served.lock().push(index);
+                });
+                sleep(ms(30)).await;
+            }
+            timeout(ms(1), process.pause_for(LEASE)).await.unwrap_err();
+            release(holder).await;
+
+            sleep(SECOND).await;
+            for _ in 0..5 {
+                release(handle(&rig.client).max_wait(SHORT).acquire().await.unwrap()).await;
+            }
+            process.pause_for(Duration::ZERO).await;
+            sleep(SECOND).await;
+            assert!(served.lock().iter().copied().eq(0..20), "{:?}", served.lock());
+        });
+    }
+}

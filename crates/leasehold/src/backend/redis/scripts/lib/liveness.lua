@@ -1,6 +1,7 @@
 -- Decides which waiting clients can be served. Each client has this field in the waiters hash:
 --   c:<client>  <liveness deadline, us> <mode> <channel>
 -- The client will recheck by the deadline. The mode is c (subscribed to the channel) or p (polling).
+-- A deadline with a leading zero says that a grant to the client has expired unclaimed since its last request.
 
 -- An owner is <client>:<number>.
 local function client_of(owner)
@@ -11,10 +12,11 @@ local function belongs_to(owner, client)
   return string.sub(owner, 1, #client + 1) == client .. ':'
 end
 
--- Returns the deadline, mode and channel, or nil if the entry is missing or malformed.
+-- Returns the deadline, the mode, the channel and whether the client has let a grant expire, or nil if the entry is
+-- missing or malformed.
 local function parse_liveness(entry)
-  local deadline, mode, channel = string.match(entry or '', '^(%d+) (%a) (.*)$')
-  return deadline and tonumber(deadline), mode, channel
+  local zero, deadline, mode, channel = string.match(entry or '', '^(0?)(%d+) (%a) (.*)$')
+  return deadline and tonumber(deadline), mode, channel, zero == '0'
 end
 
 -- Returns the number of subscribers, or -1 if the ACL denies the command.
@@ -26,14 +28,15 @@ end
 -- Returns the status of a client. `subscribers` is -1 if it is unknown.
 --   live         It can be served.
 --   late         It is reachable but missed its deadline. It is served only if no live client is waiting.
---   unreachable  It has no subscriber, or it polls and missed its deadline. Its waiters are skipped but stay queued.
+--   unreachable  It has no subscriber, it polls and missed its deadline, or it has let a grant expire. Its waiters are
+--                skipped but stay queued.
 --   gone         It has no known subscriber and is a minute overdue. Its waiters are removed, and can queue again with
 --                their tickets. See also is_gone_early.
-local function client_status(deadline, mode, subscribers, now)
+local function client_status(deadline, mode, has_missed_grant, subscribers, now)
   local late = deadline <= now
   if subscribers < 1 and deadline + 60000000 <= now then
     return 'gone'
-  elseif (mode == 'c' and subscribers == 0) or (mode == 'p' and late) then
+  elseif has_missed_grant or (mode == 'c' and subscribers == 0) or (mode == 'p' and late) then
     return 'unreachable'
   end
   return late and 'late' or 'live'
@@ -73,12 +76,13 @@ local function classify_clients(ctx, cache, clients)
   cache.capacity = cache.capacity - #added
 
   local entries = redis.call('HMGET', ctx.waiters, unpack(fields))
-  local known, deadlines, modes, channels = {}, {}, {}, {}
+  local known, deadlines, modes, channels, missed_grants = {}, {}, {}, {}, {}
   for i = 1, #added do
-    local deadline, mode, channel = parse_liveness(entries[i])
+    local deadline, mode, channel, has_missed_grant = parse_liveness(entries[i])
     if deadline then
       local n = #known + 1
       known[n], deadlines[n], modes[n], channels[n] = added[i], deadline, mode, channel
+      missed_grants[n] = has_missed_grant
     end
   end
   if #known == 0 then
@@ -93,7 +97,7 @@ local function classify_clients(ctx, cache, clients)
       subscribers = count_subscribers(channels[n])
     end
     cache.uncounted = cache.uncounted or subscribers == -1
-    status[known[n]] = client_status(deadlines[n], modes[n], subscribers, ctx.now)
+    status[known[n]] = client_status(deadlines[n], modes[n], missed_grants[n], subscribers, ctx.now)
     if status[known[n]] == 'unreachable' then
       --@include is_gone_early
       status[known[n]] = is_gone_early(ctx, deadlines[n], modes[n], subscribers) and 'gone' or 'unreachable'
@@ -131,8 +135,8 @@ local function write_liveness(ctx, request, remaining)
   sweep_waiters(ctx)
 end
 
--- Marks the client whose grant expired unclaimed as late, unless it is the caller, and forgets the grant. `grant`
--- begins with the owner, or is false if there is none.
+-- Marks the client whose grant expired unclaimed, unless it is the caller, and forgets the grant. Hand-overs skip that
+-- client until its next request replaces the mark. `grant` begins with the owner, or is false if there is none.
 local function expire_grant(ctx, grant)
   if not grant then
     return
@@ -140,8 +144,9 @@ local function expire_grant(ctx, grant)
   local client = string.match(grant, '^([^:]+):')
   if client and client ~= ctx.client then
     local deadline, mode, channel = parse_liveness(redis.call('HGET', ctx.waiters, 'c:' .. client))
-    if deadline and deadline > ctx.now then
-      redis.call('HSET', ctx.waiters, 'c:' .. client, ctx.stamp .. ' ' .. mode .. ' ' .. channel)
+    if deadline then
+      local marked = '0' .. format_int(math.min(deadline, ctx.now))
+      redis.call('HSET', ctx.waiters, 'c:' .. client, marked .. ' ' .. mode .. ' ' .. channel)
     end
   end
   redis.call('HDEL', ctx.waiters, 'g')

@@ -66,11 +66,11 @@ if head then
   local head_client = string.sub(head, 1, 36)
   local entries = redis.pcall('HMGET', waiters, 'w:' .. head, 'c:' .. head_client)
   local lease, claim, kind, share = parse_waiter(entries[1])
-  local deadline, mode, channel = parse_liveness(entries[2])
+  local deadline, mode, channel, has_missed_grant = parse_liveness(entries[2])
   local only_waits_until_free = share == '0'
   local wants_grant = kind == 'x' and not only_waits_until_free and mode == 'c'
   local subscribers = wants_grant and (head_client == client and 1 or count_subscribers(channel)) or 0
-  if subscribers > 0 and client_status(deadline, mode, subscribers, now) == 'live' then
+  if subscribers > 0 and client_status(deadline, mode, has_missed_grant, subscribers, now) == 'live' then
     redis.call('DEL', name)
     -- If no token can be issued, the slow path finishes the release and notifies the waiter.
     local grant = grant_lock(ctx, head, lease, claim, owner)

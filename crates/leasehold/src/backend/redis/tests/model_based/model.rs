@@ -71,7 +71,7 @@ pub(super) struct Model {
     prev: Option<usize>,
     /// Whether the waiters hash exists: an owner has waited or has a tombstone, or a size was set.
     has_waiters_hash: bool,
-    /// Clients that let a grant expire. They are served last, because their next grant would probably expire too.
+    /// Clients that let a grant expire. They are skipped, because their next grant would probably expire too.
     late: BTreeSet<usize>,
     /// Clients with an expired grant that no script has detected yet.
     overdue: BTreeSet<usize>,
@@ -168,21 +168,21 @@ impl Model {
     /// Serves the queue during a call by `caller`. Returns the granted owners, and whether a waiter blocks the queue.
     fn serve(&mut self, caller: usize) -> (Vec<usize>, bool) {
         let mut granted = Vec::new();
-        let mut late = Vec::new();
         for (ticket, owner) in self.queue.clone() {
             let client = self.client(owner);
             if self.is_locked() {
                 return (granted, true);
             } else if !self.entries.contains(&owner) {
                 self.queue.remove(&ticket);
-            } else if client != caller && self.late.contains(&client) && client != UNSUBSCRIBED {
-                late.push(owner);
-            } else if (client == caller || client != UNSUBSCRIBED) && !self.offer(owner, &mut granted) {
+            } else if (client == caller || self.is_reachable(client)) && !self.offer(owner, &mut granted) {
                 return (granted, true);
             }
         }
-        let blocked = late.into_iter().any(|owner| !self.offer(owner, &mut granted));
-        (granted, blocked)
+        (granted, false)
+    }
+
+    fn is_reachable(&self, client: usize) -> bool {
+        client != UNSUBSCRIBED && !self.late.contains(&client)
     }
 
     /// Grants a waiter its share, or returns `false` if it blocks the queue. A waiter that requests more than the total

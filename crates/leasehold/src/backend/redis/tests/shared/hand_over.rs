@@ -194,9 +194,13 @@ async fn client_with_an_expired_grant_is_served_last() {
     expire_hold(&mut admin, &keys, slow_waiter).await;
     let other = a.new_owner();
     let reply = a.acquire_share(&keys, other, permits(1, 2), Mode::Try).await.unwrap();
-    assert!(matches!(reply.body, AcquireReply::Busy(_)), "{:?}", reply.body);
-    assert_eq!(owners(&quick.next_grants().await), [next], "served before the late client");
-    assert_eq!(owners(&slow.next_grants().await), [second], "the late client gets the rest");
+    expect_held(&reply);
+    assert_eq!(owners(&quick.next_grants().await), [next]);
+    // The slow client has kept its place, and is served again after its next request.
+    let reply = slow.acquire_share(&keys, second, permits(1, 2), Mode::Wait(None)).await.unwrap();
+    assert!(matches!(reply.body, AcquireReply::Queued { position: 0, .. }), "{:?}", reply.body);
+    a.release(&keys, other).await;
+    assert_eq!(owners(&slow.next_grants().await), [second]);
     assert_all_expire(&server).await;
 }
 
