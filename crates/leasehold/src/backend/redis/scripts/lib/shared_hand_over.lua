@@ -207,6 +207,11 @@ local function serve_queue(ctx, record, caller)
   outcome.more = outcome.more or (outcome.truncated and #gone > 0)
   store_grants(ctx, outcome)
   remove_waiters(ctx, gone)
+  -- If a grant expires unclaimed, the next script must find it, or it would serve another waiter of the same client.
+  local queue_ttl = outcome.served[1] and outcome.served[1].token and redis.call('PTTL', ctx.queue) or 0
+  if queue_ttl > 0 then
+    extend_expiry(ctx.name, queue_ttl)
+  end
   return outcome
 end
 

@@ -25,7 +25,7 @@ async fn release_succeeds_with_side_keys_of_the_wrong_type() {
         }
         let error = client.release_target(&keys, Target::Own(other), None).await.unwrap_err();
         assert!(error.message.contains(&side), "{error}");
-        // An unclaimed grant expires, so the release also tries to mark its client as late.
+        // An unclaimed grant expires, so the release also tries to mark its client.
         expire_hold(&mut admin, &keys, granted).await;
         let released = client.release(&keys, two).await.body;
         assert!(
@@ -125,11 +125,12 @@ async fn fault_f11_out_of_memory_rejects_only_new_shares_and_waiters() {
     assert!(matches!(reply.body, AcquireReply::Queued { requeued: false, .. }));
     assert!(matches!(a.release(&queued, writer).await.body, ReleaseReply::Released { broken_key: None, .. }));
     assert_eq!(owners(&b.next_grants().await), [second]);
-    // The grant expires unclaimed. The next script removes it and marks its client as late.
+    // The grant expires unclaimed. The next script removes it, and skips its client until that rechecks.
     expire_hold_while_out_of_memory(&mut admin, &queued, second).await;
     let unused_owner = a.new_owner();
     a.release(&queued, unused_owner).await;
-    assert_eq!(owners(&b.next_grants().await), [third]);
+    assert_eq!(a.snapshot(&queued).await.used, 0);
+    expect_held(&b.acquire_share(&queued, third, Share::WRITER, Mode::Wait(None)).await.unwrap());
     assert!(matches!(b.claim(&queued, third, false).await, Ownership::Held { remaining: LEASE, .. }));
     let downgraded = b.change(&queued, third, ChangeOp::Share(Share::READER, 1)).await.unwrap();
     assert!(matches!(downgraded.body, ChangeReply::Applied(_)));
