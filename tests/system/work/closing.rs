@@ -96,6 +96,33 @@ async fn spawned_work_uses_the_closing_client_while_other_callers_cannot() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn long_spawned_work_ends_between_two_of_its_locks_before_the_limit() {
+    let log = Log::capture();
+    let (client, rival) = client_and_rival();
+    let work_client = client.clone();
+    let import = async move |_| {
+        for row in 0..1_000 {
+            let lock = work_client.lock(&format!("row:{row}")).unwrap();
+            match lock.run(|_| sleep(ms(300))).await {
+                Ok(done) => done.into_output().unwrap(),
+                Err(error) => return (row, error.kind()),
+            }
+        }
+        panic!("the import has outlasted the limit");
+    };
+    let close = async {
+        settle().await;
+        client.close_within(SECOND * 10).await;
+    };
+    let lock = client.lock("a").unwrap();
+    let (done, ()) = tokio::join!(lock.run_spawned(import), close);
+    // The row that was being written after 8 s is complete, and the next one has not begun.
+    assert_eq!(done.unwrap().into_output().unwrap(), (27, ErrorKind::Closed));
+    assert_eq!(seconds_to_acquire(&rival).await, 0);
+    assert_eq!(log.containing("timed out").len(), 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn further_lock_of_work_that_outlasts_the_limit_is_left_to_expire() {
     let log = Log::capture();
     let (client, rival) = client_and_rival();

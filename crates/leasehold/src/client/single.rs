@@ -105,6 +105,9 @@ impl Client {
     /// [scope](crate::Held::scope), and it can acquire more. That does not extend to a task or thread that it starts
     /// itself, or to a guard that was only moved into it. Start such work in the guard's scope instead.
     ///
+    /// In the last fifth of `within`, new acquisitions and waits fail with `Closed` in spawned work too, so that long work
+    /// ends between two of its locks. The work keeps the locks that it has.
+    ///
     /// At the limit, the remaining holds are lost and their locks are left to expire. The same applies to a release that
     /// the server does not answer in time.
     ///

@@ -141,7 +141,8 @@ async fn panicked(task: &'static str, run: impl Future<Output = ()>) -> bool {
 }
 
 /// Closes the client, and gives up on the remaining releases after `within`. Waiters are cancelled first, so that
-/// releasing the holds does not grant a lock to them. Spawned work can use the client until it ends.
+/// releasing the holds does not grant a lock to them. Spawned work can use the client until it ends, but it
+/// cannot acquire or wait in the last fifth of `within`.
 pub(crate) async fn close(driver: &Driver, within: Duration) {
     let context = &driver.context;
     // A process that inherited the client through `fork` has none of its tasks, and the parent still uses the locks.
@@ -151,6 +152,7 @@ pub(crate) async fn close(driver: &Driver, within: Duration) {
     // Each step first advances the lifecycle, so that a concurrent call cannot add an owner or a hold that it would miss.
     let waiters = cancel_waits(context, Lifecycle::Draining);
     context.closing.cancel();
+    let last_fifth = tokio::time::sleep(within - within / 5);
     let graceful = async {
         // `idle` waits until all queued releases have finished, so the waiters have then left the server's queues. Half
         // of the time is reserved for the holds, since an unreleased hold blocks its lock for the rest of its lease.
@@ -158,9 +160,16 @@ pub(crate) async fn close(driver: &Driver, within: Duration) {
         // The other holds end before the spawned work, which may be waiting for their locks.
         let holds = end_holds(context, Lifecycle::Draining);
         debug!(waiters, holds, "closing");
+        tokio::select! {
+            biased;
+            () = context.spawned.finished() => {}
+            () = last_fifth => {}
+        }
+        // Work that is still running now fails at its next acquisition, which is a clean point for it to end. Otherwise
+        // the limit would interrupt it under a lock. It keeps the locks that it has until it ends.
+        cancel_waits(context, Lifecycle::Closed);
         context.spawned.finished().await;
 
-        cancel_waits(context, Lifecycle::Closed);
         end_holds(context, Lifecycle::Closed);
         // `end_holds` has counted each hold's release as unfinished, even if it must wait for work. So this also waits
         // for that work, while the holds are still renewed.

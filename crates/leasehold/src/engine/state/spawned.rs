@@ -15,7 +15,7 @@ pub(crate) enum Lifecycle {
     Open,
     /// `close` has been called, and waits for the spawned work.
     Draining,
-    /// The spawned work has ended, or the time for closing has run out.
+    /// The spawned work has ended, or most of the time for closing has passed.
     Closed,
 }
 
