@@ -123,6 +123,29 @@ async fn long_spawned_work_ends_between_two_of_its_locks_before_the_limit() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn calls_that_spawned_work_joins_all_finish_without_a_warning() {
+    let log = Log::capture();
+    let (client, _) = client_and_rival();
+    let permits = client.semaphore("permits", 5).unwrap();
+    let fan_out = async move |_| {
+        // The later calls begin while the task already holds permits.
+        let call = async |index| {
+            sleep(ms(index)).await;
+            permits.run(|_| sleep(SECOND)).await.is_ok()
+        };
+        futures_util::future::join_all((0..20).map(call)).await
+    };
+    let close = async {
+        settle().await;
+        client.close_within(HOUR).await;
+    };
+    let lock = client.lock("a").unwrap();
+    let (done, ()) = tokio::join!(lock.run_spawned(fan_out), close);
+    assert_eq!(done.unwrap().into_output().unwrap(), [true; 20]);
+    assert_eq!(log.containing("deadlock").len(), 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn further_lock_of_work_that_outlasts_the_limit_is_left_to_expire() {
     let log = Log::capture();
     let (client, rival) = client_and_rival();

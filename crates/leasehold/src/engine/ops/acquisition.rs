@@ -18,7 +18,7 @@ use tracing::{debug, warn};
 use super::retry::may_retry;
 use super::time_limit::TimeLimit;
 use crate::backend::api::{BackendError, BackendErrorKind};
-use crate::base::{Moment, OwnerId, metrics};
+use crate::base::{Kind, Moment, OwnerId, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::acquire_reply::AcquireCall;
 use crate::engine::events::{crowd, withdrawal};
@@ -215,8 +215,12 @@ impl<'a> Acquisition<'a> {
         if !std::mem::replace(&mut self.is_blocked, true) {
             self.become_waiter();
             metrics::waiters_changed(&self.spec.class, 1);
+            // One task often runs many calls of a semaphore, as with `join_all`, and they wait for each other.
+            let Spec { keys, share, .. } = &**self.spec;
+            let is_one_of_many =
+                matches!(keys.kind(), Kind::Semaphore | Kind::NumberedPermits) && share.count < share.capacity;
             // True if the current task has acquired this lock and still holds it. The warning is rate-limited.
-            if self.context.table().holders.should_warn(&self.spec.keys, self.context.now()) {
+            if !is_one_of_many && self.context.table().holders.should_warn(&self.spec.keys, self.context.now()) {
                 warn!(
                     lock = self.spec.keys.name(),
                     "this task is waiting for a lock that it acquired and has not released; unless another task \
