@@ -219,7 +219,11 @@ impl AcquireCall {
                 // Stores the holder and the position for a caller that may report them. `position` counts the waiters
                 // ahead, whereas `place` starts at 1.
                 if pending.wants_busy {
-                    pending.note_busy(Busy { place: Some(position + 1), ..contention.clone() }, sent);
+                    pending.note_busy(
+                        self.owner,
+                        Busy { place: Some(position + 1), ..contention.clone() },
+                        sent,
+                    );
                 }
                 table.set_ticket(owner, *ticket);
                 if keys.kind() == Kind::Barrier {
@@ -258,12 +262,12 @@ impl AcquireCall {
             // `note_busy` stores the holder for the caller's result.
             AcquireReply::Busy(contention) => {
                 pending.wrote_nothing();
-                pending.note_busy(contention.clone(), sent);
+                pending.note_busy(self.owner, contention.clone(), sent);
                 foreign_data_error(contention).map(Stage::Foreign)
             }
             AcquireReply::QueueFull(contention) => {
                 pending.wrote_nothing();
-                pending.note_busy(Busy { queue_full: true, ..contention.clone() }, sent);
+                pending.note_busy(self.owner, Busy { queue_full: true, ..contention.clone() }, sent);
                 Some(Stage::QueueFull)
             }
             AcquireReply::OwnerEnded => Some(Stage::Tombstoned),

@@ -23,7 +23,7 @@ use crate::engine::state::{
     Abandoned, GrantSharing, Lifecycle, OwnerState, PendingAcquire, ReleaseJob, Stage, Table, Win,
 };
 use crate::lease::GrantedLease;
-use crate::types::{Busy, Holder};
+use crate::types::Busy;
 
 /// Withdraws a waiter whose time limit has passed, unless it has a result to handle.
 pub(crate) fn begin(context: &Context, owner: OwnerId) {
@@ -59,15 +59,10 @@ pub(crate) fn is_needed(context: &Context, owner: u64) -> bool {
 pub(crate) fn note_blocker(context: &Context, owner: OwnerId, blocker: Option<&Busy>, sent: Moment) {
     let mut table = context.table();
     let Some(pending) = table.pending(owner.count) else { return };
-    // The server may have granted the lock to this waiter just before the withdrawal. The waiter must not report itself
-    // as the holder that blocked it.
-    let is_own = |busy: &Busy| {
-        busy.holder().and_then(Holder::client).is_some_and(|holder| holder.owner() == owner.to_string())
-    };
     // The sighting is the holder that the caller reports when it gives up. If nothing blocked the waiter, an earlier
     // sighting is out of date.
-    match blocker.filter(|busy| !is_own(busy)) {
-        Some(busy) => pending.note_busy(busy.clone(), sent),
+    match blocker {
+        Some(busy) => pending.note_busy(owner, busy.clone(), sent),
         None => pending.sighting = None,
     }
 }

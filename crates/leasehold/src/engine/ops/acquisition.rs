@@ -178,15 +178,16 @@ impl<'a> Acquisition<'a> {
     pub(crate) fn restart(&mut self) -> Result<(), Error> {
         // `false` releases any grant of the old owner instead of offering it to another waiter.
         let previous = self.unregister(false);
-        self.owner = self.context.new_owner();
+        let former = std::mem::replace(&mut self.owner, self.context.new_owner());
         // A successor keeps the ticket and the latest holder and error. `previous` is `None` if the owner had already
         // left the table.
-        self.register(previous.map_or_else(|| PendingAcquire::new(self.spec.clone()), |old| old.successor()))
+        let successor = previous.map(|old| old.successor(former.count));
+        self.register(successor.unwrap_or_else(|| PendingAcquire::new(self.spec.clone())))
     }
 
     /// Like [`restart`](Self::restart), but the new owner joins the queue at its end.
     pub(super) fn restart_without_ticket(&mut self) -> Result<(), Error> {
-        let mut successor = self.with_pending(|pending| pending.successor())?;
+        let mut successor = self.with_pending(|pending| pending.successor(self.owner.count))?;
         successor.ticket = None;
         self.unregister(false);
         self.owner = self.context.new_owner();
@@ -217,10 +218,12 @@ impl<'a> Acquisition<'a> {
             metrics::waiters_changed(&self.spec.class, 1);
             // One task often runs many calls of a semaphore, as with `join_all`, and they wait for each other.
             let Spec { keys, share, .. } = &**self.spec;
-            let is_one_of_many =
-                matches!(keys.kind(), Kind::Semaphore | Kind::NumberedPermits) && share.count < share.capacity;
+            let is_one_of_many = matches!(keys.kind(), Kind::Semaphore | Kind::NumberedPermits)
+                && share.count < share.capacity;
             // True if the current task has acquired this lock and still holds it. The warning is rate-limited.
-            if !is_one_of_many && self.context.table().holders.should_warn(&self.spec.keys, self.context.now()) {
+            if !is_one_of_many
+                && self.context.table().holders.should_warn(&self.spec.keys, self.context.now())
+            {
                 warn!(
                     lock = self.spec.keys.name(),
                     "this task is waiting for a lock that it acquired and has not released; unless another task \

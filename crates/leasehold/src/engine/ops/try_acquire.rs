@@ -51,11 +51,16 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
         match acquisition.stage()? {
             // A reply that finds the lock busy records the holder and leaves the stage unchanged. `confirm_busy`
             // reports that holder, unless the replicas that must acknowledge holds are missing.
-            Stage::Waiting => {
-                let malformed = || acquisition.error(BackendError::unexpected_reply("acquire"));
-                let busy = acquisition.busy().ok_or_else(malformed)?;
-                return acquisition.confirm_busy(busy).await;
-            }
+            Stage::Waiting => match acquisition.busy() {
+                Some(busy) => return acquisition.confirm_busy(busy).await,
+                // The holder is an earlier owner of this call. The backoff lets its release reach the server.
+                None if may_retry(retry) => context.back_off(retry).await,
+                None => {
+                    let message = "an earlier attempt of this call has not been released yet";
+                    return Err(acquisition
+                        .error(BackendError::maybe_applied(BackendErrorKind::Unavailable, message)));
+                }
+            },
             // The server has made the owner the holder. `accept_win` starts the hold, after a claim if it needs one.
             Stage::Won(win) => match accept_win(acquisition, win).await? {
                 Accepted::Held(record) => return Ok(Acquired::Held(record)),

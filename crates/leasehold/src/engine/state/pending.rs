@@ -16,7 +16,10 @@ use super::spec::Spec;
 use crate::backend::api::{BackendError, LastContact, Ticket};
 use crate::base::{Moment, OwnerId};
 use crate::lease::GrantedLease;
-use crate::types::Busy;
+use crate::types::{Busy, Holder};
+
+/// How many of a call's earlier owners it remembers. The releases of older ones have had that many retries to arrive.
+const MAX_FORMER_OWNERS: usize = 16;
 
 /// An owner that is acquiring a lock.
 pub(crate) struct PendingAcquire {
@@ -44,6 +47,8 @@ pub(crate) struct PendingAcquire {
     pub(crate) waker: Option<Waker>,
     /// The latest information about the holder, which the call reports if it ends without the lock.
     pub(crate) sighting: Option<Box<Sighting>>,
+    /// The numbers of the owners that this call has used before, latest first. Their holds may not be released yet.
+    former_owners: Box<[u64]>,
     /// Whether to store a sighting while queued. Most waiters never read it, and there may be many of them.
     pub(crate) wants_busy: bool,
     /// The error of the latest request, if it failed. A call that times out reports it instead of a busy lock.
@@ -186,6 +191,7 @@ impl PendingAcquire {
             granted_token: None,
             waker: None,
             sighting: None,
+            former_owners: Box::default(),
             wants_busy: true,
             error: None,
             sharing: GrantSharing::Never,
@@ -193,13 +199,20 @@ impl PendingAcquire {
         }
     }
 
-    /// Returns the state of a new owner that replaces this one. It remains a waiter with the same ticket, and keeps
-    /// the latest holder and error in case the caller times out before the next reply.
-    pub(crate) fn successor(&self) -> Self {
+    /// Returns the state of a new owner that replaces this one, whose number is `owner`.
+    pub(crate) fn successor(&self, owner: u64) -> Self {
+        let earlier = self.former_owners.iter().copied().take(MAX_FORMER_OWNERS - 1);
+        Self { former_owners: std::iter::once(owner).chain(earlier).collect(), ..self.continued() }
+    }
+
+    /// Returns the state with which the call continues as another owner. It remains a waiter with the same ticket, and
+    /// keeps the latest holder and error in case the caller times out before the next reply.
+    fn continued(&self) -> Self {
         Self {
             membership: if self.is_waiter() { Membership::Waiter } else { Membership::Outside },
             ticket: self.ticket,
             sighting: self.sighting.clone(),
+            former_owners: self.former_owners.clone(),
             wants_busy: self.wants_busy,
             error: self.error.clone(),
             is_spawned_work: self.is_spawned_work,
@@ -221,7 +234,7 @@ impl PendingAcquire {
             stage: Stage::Won(Win::Granted(grant)),
             residue,
             sharing: GrantSharing::TakenOver,
-            ..self.successor()
+            ..self.continued()
         }
     }
 
@@ -230,7 +243,8 @@ impl PendingAcquire {
         // The owner is still queued if its withdrawal has failed. `Known` becomes `Unknown`, because `wrote_nothing`
         // would otherwise cancel the release if the try finds the lock busy.
         let residue = if self.residue == ServerResidue::None { self.residue } else { ServerResidue::Unknown };
-        Self { residue, is_spawned_work: self.is_spawned_work, ..Self::new(self.spec) }
+        let Self { spec, is_spawned_work, former_owners, .. } = self;
+        Self { residue, is_spawned_work, former_owners, ..Self::new(spec) }
     }
 
     /// Whether the owner is in the queue or about to join it. Only then can a grant be meant for it.
@@ -259,11 +273,19 @@ impl PendingAcquire {
         self.sighting.as_ref().map(|sighting| &sighting.busy)
     }
 
-    /// Records what the reply to a request that was sent at `sent` has shown of the holder. The time of its arrival
-    /// proves nothing, because the network may have delayed it.
-    pub(crate) fn note_busy(&mut self, busy: Busy, sent: Moment) {
+    /// Records what the reply to a request of `owner` that was sent at `sent` has shown of the holder. The time of its
+    /// arrival proves nothing, because the network may have delayed it.
+    ///
+    /// Every `Busy` that a call reports is built here. A call does not block itself, so a reply that names one of its own
+    /// owners leaves it without a sighting. That can be a grant that has crossed a withdrawal, or a hold or a vote whose
+    /// release has not arrived.
+    pub(crate) fn note_busy(&mut self, owner: OwnerId, busy: Busy, sent: Moment) {
+        let holder = busy.holder().and_then(Holder::client).and_then(|holder| holder.owner().parse().ok());
+        let is_own = holder.is_some_and(|OwnerId { client, count }| {
+            client == owner.client && (count == owner.count || self.former_owners.contains(&count))
+        });
         let busy = busy.with_lock(self.spec.keys.full_name());
-        self.sighting = Some(Box::new(Sighting { busy, at: sent }));
+        self.sighting = (!is_own).then(|| Box::new(Sighting { busy, at: sent }));
     }
 
     /// Whether this owner has no ticket, no error and nothing on the server, as before its first request.

@@ -72,3 +72,18 @@ fn call_on_a_quorum_is_not_blocked_by_its_own_earlier_attempt() {
         });
     }
 }
+
+/// The withdrawal fails, and the last try overtakes the release of the first owner, which has the grant.
+#[test]
+fn busy_never_names_an_earlier_owner_of_the_call() {
+    Rig::run(async |rig| {
+        let holder = holder_whose_release_is_missed(&rig, SECOND).await;
+        let waiter = rig.queue(&rig.lock.max_wait(SECOND + SHORT)).await;
+        rig.plan("wait", [Ignore]);
+        rig.plan("withdraw", [RESET]);
+        rig.plan("release", [RESET, RESET, DelayRequest(SECOND)]);
+        rig.until("wait").await;
+        release(holder).await;
+        release(ends_within(SECOND, waiter).await.unwrap()).await;
+    });
+}
