@@ -4,6 +4,8 @@
 //! command adopts. Adoption issues a larger fencing token, so only one of two scripts with the same string
 //! can continue.
 
+use std::time::Duration;
+
 use leasehold::{Client, Guard, HandOff, Outcome, SeenHold};
 use tracing::{error, warn};
 
@@ -46,7 +48,9 @@ pub(crate) async fn renew(settings: &Settings, renew: &Renew) -> ExitResult {
 
 pub(crate) async fn release(settings: &Settings, release: &Release) -> ExitResult {
     let (client, hand_off) = connect_for_hand_off(settings, &release.hold).await?;
-    match client.adopt(&hand_off).await?.release().await? {
+    // With a renewed lease, the client would warn that this brief hold does not survive a failover.
+    let lock = client.lock(hand_off.lock())?.fixed(Duration::from_secs(30))?;
+    match lock.adopt(&hand_off).await?.release().await? {
         Outcome::Released | Outcome::StillHeld => Ok(exit::OK),
         Outcome::Lost(reason) => {
             Err(Failure::new(exit::LOST, format!("{} was lost: {reason}", hand_off.lock())))

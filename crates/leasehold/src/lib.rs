@@ -168,6 +168,12 @@ pub mod locks {
     pub use crate::primitives::{AllLocks, Barrier, HoldOptions, Latch, NumberedPermits, RwLock, Semaphore};
 }
 
+/// For the `leasehold` command. Not part of the public API.
+#[doc(hidden)]
+pub mod __failover {
+    pub use crate::types::failover::{Detector, HeldBy};
+}
+
 /// Tests the examples in the manual.
 #[cfg(doctest)]
 mod pages {

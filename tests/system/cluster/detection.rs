@@ -13,5 +13,5 @@ async fn a_slow_cluster_causes_one_warning() {
         admin.call(&["ACL", "SETUSER", "default", "on", "nopass", "~*", "&*", "+@all"]).await;
     }
     let url = format!("redis://{}", cluster.nodes()[0].address());
-    assert_warns_once(&url, cluster.prefix(), "cluster-node-timeout").await;
+    assert_warns_once(&url, cluster.prefix(), "cluster-node-timeout", 49).await;
 }

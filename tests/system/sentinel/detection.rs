@@ -9,5 +9,5 @@ use crate::support::detection::assert_warns_once;
 #[tokio::test]
 async fn slow_sentinels_cause_one_warning() {
     let Some(group) = Sentinel::builder().down_after(Duration::from_secs(30)).start().await else { return };
-    assert_warns_once(&group.url(), group.prefix(), "down-after-milliseconds").await;
+    assert_warns_once(&group.url(), group.prefix(), "down-after-milliseconds", 64).await;
 }

@@ -8,7 +8,7 @@ use crate::support::{LONG, connect};
 
 const WARNING: &str = "a failover takes too long for this lease";
 
-pub(crate) async fn assert_warns_once(url: &str, prefix: &str, setting: &str) {
+pub(crate) async fn assert_warns_once(url: &str, prefix: &str, setting: &str, seconds: u32) {
     let log = Log::capture();
     let client = connect(url, prefix).await;
     let long = client.lock("long").unwrap().renewed(LONG).unwrap().acquire().await.unwrap();
@@ -27,4 +27,5 @@ pub(crate) async fn assert_warns_once(url: &str, prefix: &str, setting: &str) {
     }
     let [warning] = &log.containing(WARNING)[..] else { panic!("the warning was repeated") };
     assert!(warning.contains(setting) && warning.contains("lease=30s"), "{warning}");
+    assert!(warning.contains(&format!("a lease of at least {seconds} s")), "{warning}");
 }

@@ -14,6 +14,7 @@ mod topology;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use leasehold::__failover::Detector;
 use leasehold::{Outcome, Topology};
 use tokio::time::Instant;
 
@@ -85,8 +86,14 @@ async fn check_servers(settings: &Settings, lease: Duration) -> Result<Vec<Findi
                 if topology == Topology::Cluster {
                     checked.extend(topology::check_shard(&server_info, lease, is_acknowledged));
                 } else if topology == Topology::Sentinel {
-                    let detection = sentinel_detection_time(settings).await;
-                    checked.extend(topology::sentinel(&server_info, detection, lease, is_acknowledged));
+                    let timeout = sentinel_detection_time(settings).await;
+                    checked.extend(topology::check_outage(
+                        &server_info,
+                        Detector::Sentinel,
+                        timeout,
+                        lease,
+                        is_acknowledged,
+                    ));
                 }
                 checked
             }
@@ -116,7 +123,8 @@ async fn test_lock(settings: &Settings) -> Finding {
     // Redisson's counters never expire, so with that option every run uses the same one.
     let name = format!("leasehold-doctor-{}", if settings.redisson { 0 } else { std::process::id() });
     let lock = async {
-        let lock = connect::client(settings).await?.lock(&name)?;
+        // With a renewed lease, the client would warn that this lock does not survive a failover.
+        let lock = connect::client(settings).await?.lock(&name)?.fixed(Duration::from_secs(30))?;
         let started = Instant::now();
         // Do not wait: `acquire` would retry forever on a server that cannot grant locks.
         let guard = match lock.no_wait().acquire().await {

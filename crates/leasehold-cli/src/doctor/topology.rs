@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use leasehold::__failover::{Detector, HeldBy};
 use leasehold::{ConnectionInfo, Topology};
 
 use super::checks::REPLICA_TOLERANCE_MS;
@@ -9,12 +10,6 @@ use super::finding::Finding;
 use super::migrations;
 use super::server_info::{Offset, ServerInfo};
 use crate::text::format_duration;
-
-/// An allowance for the election and the promotion that follow the detection of a failure.
-const ELECTION: Duration = Duration::from_secs(2);
-
-/// An allowance for the time until Sentinels make a running old primary a replica.
-const DEMOTION: Duration = Duration::from_secs(12);
 
 /// Returns `None` if the topology could not be detected.
 pub(super) fn describe(topology: Topology, primaries: &[ConnectionInfo]) -> Option<Finding> {
@@ -32,11 +27,10 @@ pub(super) fn describe(topology: Topology, primaries: &[ConnectionInfo]) -> Opti
 
 /// Checks the primary of one shard of a cluster.
 pub(super) fn check_shard(primary: &ServerInfo, lease: Duration, is_acknowledged: bool) -> Vec<Finding> {
-    const SETTING: &str = "cluster-node-timeout";
-    let detection = primary.config(SETTING).and_then(|ms| ms.parse().ok()).map(Duration::from_millis);
-    let rejoin = is_acknowledged.then(|| sync_delay(primary));
-    let mut findings = vec![migrations::check(primary), failover(primary, SETTING, detection, rejoin, lease)];
-    findings.extend(rejoin.and_then(|rejoin| pause(primary, detection, rejoin)));
+    let timeout = primary.config(Detector::Cluster.setting()).and_then(|ms| ms.parse().ok());
+    let timeout = timeout.map(Duration::from_millis);
+    let mut findings = vec![migrations::check(primary)];
+    findings.extend(check_outage(primary, Detector::Cluster, timeout, lease, is_acknowledged));
     if primary.config("cluster-require-full-coverage") == Some("yes") {
         findings.push(Finding::warn(
             "coverage",
@@ -47,50 +41,48 @@ pub(super) fn check_shard(primary: &ServerInfo, lease: Duration, is_acknowledged
     findings
 }
 
-/// Checks the time in which the Sentinels detect a failure of `primary`.
-pub(super) fn sentinel(
+/// Checks how long a crash of `primary` stops its locks. `timeout` is the value of the detector's setting.
+pub(super) fn check_outage(
     primary: &ServerInfo,
-    detection: Option<Duration>,
+    detector: Detector,
+    timeout: Option<Duration>,
     lease: Duration,
     is_acknowledged: bool,
 ) -> Vec<Finding> {
-    let rejoin = is_acknowledged.then(|| sync_delay(primary).saturating_add(DEMOTION));
-    let mut findings = vec![failover(primary, "down-after-milliseconds", detection, rejoin, lease)];
-    findings.extend(rejoin.and_then(|rejoin| pause(primary, detection, rejoin)));
+    let sync_delay = primary.config("repl-diskless-sync-delay").and_then(|seconds| seconds.parse().ok());
+    let rejoin = is_acknowledged.then(|| detector.rejoin(sync_delay.map(Duration::from_secs)));
+    let outage = detector.outage(timeout.unwrap_or_default(), rejoin);
+    let mut findings = vec![failover(primary, detector, timeout, outage, lease)];
+    if is_acknowledged {
+        findings.extend(pause(primary, outage));
+    }
     findings
 }
 
-/// Returns how long a primary waits before it sends its data to a new replica.
-fn sync_delay(primary: &ServerInfo) -> Duration {
-    let seconds = primary.config("repl-diskless-sync-delay").and_then(|seconds| seconds.parse().ok());
-    Duration::from_secs(seconds.unwrap_or(5))
-}
-
-/// States the price of acknowledgement: the old primary takes `rejoin` to become the replica that the new one lacks.
-fn pause(primary: &ServerInfo, detection: Option<Duration>, rejoin: Duration) -> Option<Finding> {
-    let total = detection.unwrap_or_default().saturating_add(ELECTION).saturating_add(rejoin);
+/// States the price of acknowledgement: the outage lasts until the old primary is the replica that the new one lacks.
+fn pause(primary: &ServerInfo, outage: Duration) -> Option<Finding> {
     (primary.online_replicas > 0).then(|| {
         Finding::warn(
             "pause",
             format!(
                 "a crash stops acknowledged locks for about {} s, if the server restarts at once",
-                total.as_secs()
+                outage.as_secs()
             ),
             "after any failover, no lock is acquired or renewed until the old primary is a replica again",
         )
     })
 }
 
-/// A job survives an outage of a third of its lease, if the outage starts just before a renewal. With acknowledgement,
-/// the outage lasts for another `rejoin`.
+/// Checks that a job with this `lease` survives the `outage`.
 fn failover(
     primary: &ServerInfo,
-    setting: &str,
-    detection: Option<Duration>,
-    rejoin: Option<Duration>,
+    detector: Detector,
+    timeout: Option<Duration>,
+    outage: Duration,
     lease: Duration,
 ) -> Finding {
     const WHAT: &str = "failover";
+    let setting = detector.setting();
     if primary.online_replicas == 0 {
         return Finding::warn(
             WHAT,
@@ -98,24 +90,24 @@ fn failover(
             "add a replica, or a failure stops these locks",
         );
     }
-    let Some(detection) = detection else {
+    let Some(timeout) = timeout else {
+        let limit = if detector == Detector::Cluster { "a fifth" } else { "a third" };
         return Finding::warn(
             WHAT,
             "unknown",
-            format!("check that {setting} is well below a third of the lease"),
+            format!("check that {setting} is well below {limit} of the lease"),
         );
     };
     let found = format!(
         "a failure is detected in {}; the lease is {}",
-        format_duration(detection),
+        format_duration(detector.detection(timeout)),
         format_duration(lease)
     );
-    let needed =
-        detection.saturating_add(ELECTION).saturating_add(rejoin.unwrap_or_default()).saturating_mul(3);
+    let needed = HeldBy::Command.lease(outage);
     if lease >= needed {
         return Finding::ok(WHAT, found);
     }
-    let seconds = needed.as_millis().div_ceil(1000);
+    let seconds = needed.as_secs();
     let advice =
         format!("a job can lose its lock during a failover: lower {setting}, or use --ttl {seconds}s");
     Finding::warn(WHAT, found, advice)
@@ -151,6 +143,9 @@ mod tests {
     #[test]
     fn advises_a_lease_that_outlasts_a_failover() {
         let primary = ServerInfo { online_replicas: 1, ..ServerInfo::default() };
+        let sentinel = |primary: &ServerInfo, timeout, lease, is_acknowledged| {
+            check_outage(primary, Detector::Sentinel, timeout, lease, is_acknowledged)
+        };
         let check = |seconds, lease, is_acknowledged| {
             let detection = Some(Duration::from_secs(seconds));
             sentinel(&primary, detection, Duration::from_secs(lease), is_acknowledged).remove(0)

@@ -167,7 +167,7 @@ impl Settings {
 
     /// Returns a builder for a library client.
     pub(crate) fn builder(&self) -> ClientBuilder {
-        let builder = self.builder_for_reading();
+        let builder = self.builder_for_reading().__for_command();
         let builder = if self.redisson { builder.redisson() } else { builder };
         match self.replicas {
             0 => builder,

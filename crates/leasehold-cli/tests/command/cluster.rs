@@ -7,7 +7,7 @@ use leasehold::{Client, Guard};
 use leasehold_testkit::{Cluster, Server, eventually};
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::{Output, execute, inspectable, leasehold_at, read_until, wait_for_exit};
+use crate::support::{Output, execute, inspectable, leasehold_at, read_until, send, wait_for_exit};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -163,7 +163,7 @@ async fn doctor_checks_each_shard() {
         let finding = |what| output.finding(what, Some(shard));
         assert_eq!(finding("migrations"), migrations);
         assert_eq!(finding("replicas"), "ok: 1, and 1 must acknowledge a lock");
-        assert_eq!(finding("failover"), "ok: a failure is detected in 2.0 s; the lease is 10 m 00 s");
+        assert_eq!(finding("failover"), "ok: a failure is detected in 3.0 s; the lease is 10 m 00 s");
         assert!(finding("its clock").starts_with("ok: "), "{output:?}");
     }
     migration.finish().await;
@@ -172,9 +172,41 @@ async fn doctor_checks_each_shard() {
     assert_eq!(text.code, Some(0), "{text:?}");
     let header = format!("\nshard {}\n", other.address());
     for expected in
-        [&*header, "use --replicas 1", "lower cluster-node-timeout, or use --ttl 12s", "ok    test lock"]
+        [&*header, "use --replicas 1", "lower cluster-node-timeout, or use --ttl 15s", "ok    test lock"]
     {
         assert!(text.out.contains(expected), "{expected}: {text:?}");
+    }
+}
+
+/// With the default node timeout, the library needs a lease of 49 s.
+#[tokio::test]
+async fn run_and_cron_advise_the_same_lease_as_doctor() {
+    let Some((cluster, _)) = start(1).await else { return };
+    for node in cluster.nodes() {
+        call(node, &["CONFIG", "SET", "cluster-node-timeout", "15000"]).await;
+        call(node, &["CONFIG", "SET", "repl-diskless-sync-delay", "5"]).await;
+        // Only the default user reads the setting.
+        call(node, &["ACL", "SETUSER", "default", "on", "nopass", "~*", "+@all"]).await;
+    }
+    let url = format!("redis://{}", cluster.nodes()[0].address());
+    let at_49s = |arguments: &[&str]| {
+        let mut command = leasehold_at(&url, cluster.prefix(), arguments);
+        command.env("LEASEHOLD_TTL", "49s");
+        command
+    };
+    for (replicas, advice) in [("0", "or use --ttl 74s"), ("1", "or use --ttl 89s")] {
+        let doctor = execute(&mut at_49s(&["doctor", "--replicas", replicas])).await;
+        assert!(doctor.out.contains(advice) && !doctor.err.contains("failover"), "{doctor:?}");
+        for arguments in [
+            &["run", "a", "--replicas", replicas, "cat"][..],
+            &["cron", "b", "* * * * * *", "--replicas", replicas, "--", "true"],
+        ] {
+            let mut child = at_49s(arguments).stdin(Stdio::piped()).spawn().unwrap();
+            let warning = read_until(&mut child.stderr, "lease=49s").await;
+            assert!(warning.contains(advice), "{warning}");
+            send(crate::support::pid(&child), Signal::TERM);
+            wait_for_exit(child).await;
+        }
     }
 }
 

@@ -1,5 +1,7 @@
 //! The command against real Sentinels.
 
+use std::time::Duration;
+
 use leasehold::Client;
 use leasehold_testkit::Sentinel;
 
@@ -109,4 +111,21 @@ async fn doctor_reports_the_conditions_and_the_price_of_acknowledgement() {
     let output = doctor("1").await;
     assert!(output.finding("restart", None).starts_with("ok: "), "{output:?}");
     assert_eq!(output.finding("its restart", None), format!("ok: {replica} is never promoted"));
+}
+
+#[tokio::test]
+async fn no_subcommand_warns_about_the_advised_lease() {
+    let builder = Sentinel::builder().down_after(Duration::from_secs(30));
+    let Some(group) = builder.nodes(inspectable()).start().await else { return };
+    let succeeds_silently = async |arguments: &[&str]| {
+        let mut command = leasehold_at(&group.url(), group.prefix(), arguments);
+        let output = execute(command.env("LEASEHOLD_TTL", "96s")).await;
+        assert!(output.code == Some(0) && !output.err.contains("failover"), "{arguments:?}: {output:?}");
+        output.out
+    };
+    succeeds_silently(&["run", "a", "true"]).await;
+    let acquired = succeeds_silently(&["acquire", "a"]).await;
+    let renewed = succeeds_silently(&["renew", acquired.trim()]).await;
+    succeeds_silently(&["release", renewed.trim()]).await;
+    succeeds_silently(&["doctor"]).await;
 }

@@ -9,6 +9,7 @@ use super::quorum::QuorumClient;
 use super::single::Client;
 use crate::backend::{Endpoint, EndpointError, MapAddress, NodeConfig, Route};
 use crate::base::Backoff;
+use crate::types::failover::HeldBy;
 use crate::types::{Ack, limits};
 
 /// Configures a [`Client`] or a [`QuorumClient`]. Created by [`Client::builder`] or [`QuorumClient::builder`].
@@ -251,6 +252,13 @@ impl<C> ClientBuilder<C> {
     /// over 2,000 pairs of the two scripts with and without that support.
     pub fn redisson(mut self) -> Self {
         self.options.node.redisson = true;
+        self
+    }
+
+    /// Makes the warning about a slow failover advise the lease of the `leasehold` command. Not part of the public API.
+    #[doc(hidden)]
+    pub fn __for_command(mut self) -> Self {
+        self.options.node.held_by = HeldBy::Command;
         self
     }
 

@@ -4,6 +4,7 @@ pub(crate) mod busy;
 pub(crate) mod credentials;
 pub(crate) mod done;
 pub(crate) mod error;
+pub(crate) mod failover;
 pub(crate) mod hand_off;
 mod health;
 mod inspection;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::base::Backoff;
+use crate::types::failover::HeldBy;
 use crate::types::{Ack, Topology};
 
 #[derive(Debug, Clone)]
@@ -43,6 +44,8 @@ pub(crate) struct NodeConfig {
     /// The node is known to be a cluster node before it connects.
     pub(crate) is_cluster: bool,
     pub(crate) ack: Option<Ack>,
+    /// Decides which lease the warning about a slow failover advises.
+    pub(crate) held_by: HeldBy,
 }
 
 impl Default for NodeConfig {
@@ -66,6 +69,7 @@ impl Default for NodeConfig {
             is_routed: false,
             is_cluster: false,
             ack: None,
+            held_by: HeldBy::Library,
         }
     }
 }

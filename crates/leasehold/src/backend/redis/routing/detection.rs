@@ -4,9 +4,6 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-/// An allowance for the election and the promotion that follow the detection of a failure.
-const ELECTION: Duration = Duration::from_secs(2);
-
 #[derive(Default)]
 pub(super) struct Detection(watch::Sender<Times>);
 
@@ -14,17 +11,8 @@ pub(super) struct Detection(watch::Sender<Times>);
 struct Times {
     /// The shortest renewed lease that the client has used.
     lease: Option<Duration>,
-    /// The longest time to detect a failure that a server has reported.
-    detection: Option<Duration>,
-}
-
-impl Times {
-    fn conflict(&self) -> Option<[Duration; 3]> {
-        let (lease, detection) = self.lease.zip(self.detection)?;
-        // A hold outlasts an outage of half its lease.
-        let needed = detection.saturating_add(ELECTION).saturating_mul(2);
-        (lease < needed).then_some([lease, detection, needed])
-    }
+    /// The longest timeout for detecting a failure that a server has reported.
+    timeout: Option<Duration>,
 }
 
 impl Detection {
@@ -34,8 +22,8 @@ impl Detection {
         }
     }
 
-    pub(super) fn note_time(&self, detection: Duration) {
-        self.0.send_modify(|times| times.detection = times.detection.max(Some(detection)));
+    pub(super) fn note_time(&self, timeout: Duration) {
+        self.0.send_modify(|times| times.timeout = times.timeout.max(Some(timeout)));
     }
 
     /// Waits until the client has used a renewed lease.
@@ -43,8 +31,15 @@ impl Detection {
         drop(self.0.subscribe().wait_for(|times| times.lease.is_some()).await);
     }
 
-    /// Waits until a lease is too short. Returns that lease, the detection time and the lease that it needs.
-    pub(super) async fn conflict(&self) -> Option<[Duration; 3]> {
-        self.0.subscribe().wait_for(|times| times.conflict().is_some()).await.ok()?.conflict()
+    /// Waits until a lease is shorter than `needed` returns for the timeout. Returns that lease and the timeout.
+    pub(super) async fn conflict(
+        &self,
+        needed: impl Fn(Duration) -> Duration,
+    ) -> Option<(Duration, Duration)> {
+        let conflict = |times: &Times| {
+            times.lease.zip(times.timeout).filter(|(lease, timeout)| *lease < needed(*timeout))
+        };
+        let times = *self.0.subscribe().wait_for(|times| conflict(times).is_some()).await.ok()?;
+        conflict(&times)
     }
 }

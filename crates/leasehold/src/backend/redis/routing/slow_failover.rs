@@ -10,28 +10,36 @@ use crate::backend::api::BackendError;
 use crate::backend::redis::codec::cluster::field;
 use crate::backend::redis::conn::connection::to_bytes;
 use crate::types::Topology;
+use crate::types::failover::{Detector, HeldBy};
 
 /// The delay before a cluster's setting is requested again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Completes after the warning, and may never complete.
 pub(super) async fn warn_if_slow(routes: &Routes) {
-    let is_sentinel = routes.connector.config.topology == Topology::Sentinel;
-    let setting = if is_sentinel { "down-after-milliseconds" } else { "cluster-node-timeout" };
-    if !is_sentinel {
+    let config = &routes.connector.config;
+    let detector = if config.topology == Topology::Sentinel { Detector::Sentinel } else { Detector::Cluster };
+    let setting = detector.setting();
+    if detector == Detector::Cluster {
         routes.detection.first_lease().await;
-        let Some(detection) = read_from_cluster(routes, setting).await else { return };
-        routes.detection.note_time(detection);
+        let Some(timeout) = read_from_cluster(routes, setting).await else { return };
+        routes.detection.note_time(timeout);
     }
-    if let Some([lease, detection, needed]) = routes.detection.conflict().await {
-        warn!(
-            ?lease,
-            "a failover takes too long for this lease, so a crash of the primary can end its holds: {setting} is {}; \
-             lower it, or use a lease of at least {} s",
-            detection.as_millis(),
-            needed.as_millis().div_ceil(1000),
-        );
-    }
+    let rejoin = config.ack.is_some_and(|ack| ack.replicas > 0).then(|| detector.rejoin(None));
+    let held_by = config.held_by;
+    let needed = move |timeout: Duration| held_by.lease(detector.outage(timeout, rejoin));
+    let Some((lease, timeout)) = routes.detection.conflict(needed).await else { return };
+    let seconds = needed(timeout).as_secs();
+    let advice = match held_by {
+        HeldBy::Library => format!("a lease of at least {seconds} s"),
+        HeldBy::Command => format!("--ttl {seconds}s"),
+    };
+    warn!(
+        ?lease,
+        "a failover takes too long for this lease, so a crash of the primary can end its holds: {setting} is {}; \
+         lower it, or use {advice}",
+        timeout.as_millis(),
+    );
 }
 
 /// Only the default user asks. The documented ACL rule denies `CONFIG`, and each denial would enter the ACL log.
