@@ -17,6 +17,10 @@ pub(super) fn check_all(server_info: &ServerInfo, required: u32) -> Vec<Finding>
     let mut findings = vec![version(server_info), role(server_info)];
     findings.extend(atomicity(server_info));
     findings.extend([eviction(server_info), persistence(server_info)]);
+    findings.extend(server_info.default_user.check(None));
+    for Replica { address, server, .. } in &server_info.replicas {
+        findings.extend(server.as_ref().and_then(|server| server.default_user.check(Some(address))));
+    }
     findings.extend(disk(server_info));
     findings.push(replicas(server_info.online_replicas, required));
     findings.extend(replica_clocks(server_info));

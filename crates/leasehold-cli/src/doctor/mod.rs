@@ -1,11 +1,13 @@
 //! `doctor`: checks the server for settings that can break locks, and suggests fixes.
 //!
 //! `server_info` queries each primary. `checks` evaluates one server, `acknowledgement` the conditions of `--replicas`,
-//! `topology` what is specific to Sentinel and clusters, and `migrations` a cluster's open slot migrations. A final
-//! check acquires and releases a lock, which proves that the credentials and permissions are sufficient.
+//! `topology` what is specific to Sentinel and clusters, `migrations` a cluster's open slot migrations, and
+//! `default_user` the permissions with which a server replays its append-only file. A final check acquires and releases
+//! a lock, which proves that the credentials and permissions are sufficient.
 
 mod acknowledgement;
 mod checks;
+mod default_user;
 mod finding;
 mod migrations;
 mod server_info;

@@ -8,6 +8,7 @@ use fred::types::config::{Config, Server as Address, ServerConfig};
 use futures_util::future::join_all;
 use leasehold::ConnectionInfo;
 
+use super::default_user::DefaultUser;
 use crate::connect::{self, RawConnection};
 use crate::exit::Failure;
 use crate::settings::Settings;
@@ -35,6 +36,7 @@ pub(super) struct ServerInfo {
     pub(super) atomic_migration: AtomicMigration,
     /// Whether the server replies `MISCONF`, because it cannot write to its disk.
     pub(super) misconfigured: bool,
+    pub(super) default_user: DefaultUser,
 }
 
 /// Whether the server is the source or the target of an atomic slot migration.
@@ -83,7 +85,7 @@ const SETTINGS: [&str; 13] = [
 impl ServerInfo {
     pub(super) async fn query(settings: &Settings, server: &ConnectionInfo) -> Result<Self, Failure> {
         let connection = &connect::raw(settings, server).await?;
-        let Self { mut info, config, clock, .. } = Self::read(connection).await?;
+        let Self { mut info, config, clock, default_user, .. } = Self::read(connection).await?;
         // Only an Active-Active database has this section.
         info.extend(fields(connection, &["INFO", "crdt"]).await.unwrap_or_default());
         let mut replicas = Vec::new();
@@ -127,6 +129,7 @@ impl ServerInfo {
             cluster_nodes,
             atomic_migration,
             misconfigured,
+            default_user,
         })
     }
 
@@ -141,7 +144,16 @@ impl ServerInfo {
                 config.insert(name.to_owned(), value);
             }
         }
-        Ok(Self { info, config, clock: offset(connection).await, ..Self::default() })
+        let mut server = Self { info, config, clock: offset(connection).await, ..Self::default() };
+        if server.has_append_only_file() && server.may_replay_as_default_user() {
+            server.default_user = DefaultUser::query(connection).await;
+        }
+        Ok(server)
+    }
+
+    /// Redis 6 and Redis 8.8 are known to replay the file without checking permissions. Valkey reports Redis 7.2.
+    fn may_replay_as_default_user(&self) -> bool {
+        version(&self.info, "redis_version").is_none_or(|version| ((7, 0)..(8, 8)).contains(&version))
     }
 
     pub(super) fn is_kvrocks(&self) -> bool {
@@ -163,11 +175,8 @@ impl ServerInfo {
 
 impl AtomicMigration {
     async fn query(connection: &RawConnection, info: &HashMap<String, String>) -> Self {
-        let is_at_least = |field: &str, minimum: (u32, u32)| {
-            let version = info.get(field).map_or("", String::as_str);
-            let mut numbers = version.split('.').map_while(|number| number.parse().ok());
-            numbers.next().zip(numbers.next()).is_some_and(|version| version >= minimum)
-        };
+        let is_at_least =
+            |field: &str, minimum: (u32, u32)| version(info, field).is_some_and(|version| version >= minimum);
         if is_at_least("valkey_version", (9, 0)) {
             Self::query_valkey(connection).await
         } else if is_at_least("redis_version", (8, 4)) {
@@ -199,6 +208,12 @@ impl AtomicMigration {
         };
         if migrations.into_iter().all(has_ended) { Self::Idle } else { Self::InProgress }
     }
+}
+
+/// Returns the major and minor version in a field of `INFO`.
+fn version(info: &HashMap<String, String>, field: &str) -> Option<(u32, u32)> {
+    let mut numbers = info.get(field)?.split('.').map_while(|number| number.parse().ok());
+    numbers.next().zip(numbers.next())
 }
 
 async fn fields(connection: &RawConnection, command: &[&str]) -> Result<HashMap<String, String>, Failure> {

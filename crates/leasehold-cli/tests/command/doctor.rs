@@ -87,3 +87,32 @@ async fn reports_a_server_that_cannot_save() {
         assert!(output.finding("a lock", None).contains("MISCONF"), "{output:?}");
     }
 }
+
+#[tokio::test]
+async fn mentions_the_default_user_if_a_restart_may_need_its_permissions() {
+    let server = Server::dedicated().await;
+    let mut admin = server.admin().await;
+    let doctor =
+        async |url: String| execute(leasehold(&server, &["doctor", "--json"]).env("REDIS_URL", url)).await;
+    let without_file = doctor(server.url()).await;
+    assert!(!without_file.out.contains("default user"), "{without_file:?}");
+
+    assert_eq!(admin.call(&["CONFIG", "SET", "appendonly", "yes"]).await.error(), None);
+    let denied = doctor(server.url()).await;
+    assert_eq!(denied.code, Some(0), "{denied:?}");
+    if !server.version().starts_with("valkey") && !((7, 0)..(8, 8)).contains(&server.version_number()) {
+        assert!(!denied.out.contains("default user"), "{denied:?}");
+        return;
+    }
+    assert_eq!(denied.finding("default user", None), "warn: unknown without +acl|getuser");
+    for (rules, expected) in [
+        (&[][..], "warn: is restricted"),
+        (&["+@all"], "warn: is restricted"),
+        (&["~*", "+@all", "-@write"], "warn: is restricted"),
+        (&["~*", "&*", "+@all"], "ok: can replay the append-only file"),
+    ] {
+        let command = [&["ACL", "SETUSER", "default", "reset"][..], rules].concat();
+        assert_eq!(admin.call(&command).await.error(), None);
+        assert_eq!(doctor(server.admin_url()).await.finding("default user", None), expected, "{rules:?}");
+    }
+}
