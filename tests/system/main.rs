@@ -10,6 +10,7 @@ mod fencing;
 mod frozen_api;
 mod hand_over;
 mod layers;
+mod manual;
 mod metrics;
 mod model;
 mod multi_lock;

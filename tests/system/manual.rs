@@ -1,0 +1,130 @@
+//! The figures and the advice in the manual.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use leasehold::__failover::{Detector, HeldBy};
+use leasehold::memory::Store;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
+/// Returns the default of the detector's setting, the library's lease and the command's, from the table of leases.
+fn advised(detector: Detector) -> [Duration; 3] {
+    let page = fs::read_to_string(root().join("docs/leases.md")).unwrap();
+    let row = page.lines().find(|line| line.starts_with('|') && line.contains(detector.setting())).unwrap();
+    let words: Vec<_> = row.split(' ').collect();
+    let seconds = words.windows(2).filter(|pair| pair[1] == "s");
+    let figures: Vec<_> = seconds.map(|pair| Duration::from_secs(pair[0].parse().unwrap())).collect();
+    figures.try_into().unwrap()
+}
+
+#[test]
+fn the_advised_leases_follow_the_formula() {
+    for detector in [Detector::Cluster, Detector::Sentinel] {
+        let [timeout, leases @ ..] = advised(detector);
+        let outage = detector.outage(timeout, None);
+        assert_eq!(leases, [HeldBy::Library.lease(outage), HeldBy::Command.lease(outage)], "{detector:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_advised_lease_outlasts_the_slowest_failover_of_a_cluster() {
+    /// The longest outage that was measured with default settings.
+    const OUTAGE: Duration = Duration::from_secs(24);
+    let [_, lease, _] = advised(Detector::Cluster);
+    // The outage starts at each point between two renewals.
+    for start in 0..=lease.as_secs() / 3 {
+        let store = Store::new();
+        let client = store.client();
+        let guard = client.lock("a").unwrap().renewed(lease).unwrap().acquire().await.unwrap();
+        sleep(Duration::from_secs(start)).await;
+        store.disconnect_all();
+        sleep(OUTAGE).await;
+        store.reconnect_all();
+        sleep(lease).await;
+        assert!(guard.is_held(), "lost in an outage that started after {start} s");
+    }
+}
+
+/// Adds the files in `directory` and below it to `files`.
+fn collect_files(directory: &Path, files: &mut Vec<PathBuf>) {
+    for entry in fs::read_dir(directory).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            collect_files(&path, files);
+        } else {
+            files.push(path);
+        }
+    }
+}
+
+#[test]
+fn every_program_that_shuts_down_handles_term() {
+    let mut files = vec![root().join("README.md"), root().join("crates/leasehold/README.md")];
+    collect_files(&root().join("docs"), &mut files);
+    let mut count = 0;
+    for file in files {
+        let text = match file.extension().and_then(|extension| extension.to_str()) {
+            Some("md") => fs::read_to_string(&file).unwrap(),
+            Some("rs") => format!("```{}", fs::read_to_string(&file).unwrap()),
+            _ => continue,
+        };
+        let shuts_down = |code: &&str| {
+            ["ctrl_c", "graceful_shutdown", "shutdown_signal"].iter().any(|call| code.contains(call))
+        };
+        for code in text.split("```").skip(1).step_by(2).filter(shuts_down) {
+            assert!(code.contains("SignalKind::terminate()"), "{} ignores TERM", file.display());
+            count += 1;
+        }
+    }
+    assert!(count >= 4, "only {count} programs were found");
+}
+
+/// Closes the client while spawned work makes 20 calls under a semaphore of 5. Returns how many of them finish.
+async fn calls_that_finish_at_a_shutdown(spawns_tasks: bool) -> u32 {
+    let client = Store::new().client();
+    let permits = client.semaphore("api", 5).unwrap();
+    let finished = Arc::new(AtomicU32::new(0));
+    let calls: Vec<_> = (0..20)
+        .map(|_| {
+            let (permits, finished) = (permits.clone(), finished.clone());
+            async move {
+                let call = move |_| async move {
+                    sleep(SECOND).await;
+                    finished.fetch_add(1, Ordering::Relaxed);
+                };
+                drop(permits.run(call).await);
+            }
+        })
+        .collect();
+    let lock = client.lock("order").unwrap();
+    let work = lock.run_spawned(move |_| async move {
+        if spawns_tasks {
+            calls.into_iter().collect::<JoinSet<_>>().join_all().await;
+        } else {
+            join_all(calls).await;
+        }
+    });
+    let close = async {
+        sleep(SECOND * 3 / 2).await;
+        client.close_within(SECOND * 60).await;
+    };
+    tokio::join!(work, close).0.unwrap().into_output().unwrap();
+    finished.load(Ordering::Relaxed)
+}
+
+#[tokio::test(start_paused = true)]
+async fn join_all_keeps_calls_in_spawned_work_and_a_join_set_does_not() {
+    assert_eq!(calls_that_finish_at_a_shutdown(false).await, 20);
+    assert_eq!(calls_that_finish_at_a_shutdown(true).await, 5);
+}
