@@ -108,10 +108,11 @@ impl Fleet {
             self.members.remove(rng.usize(..self.members.len()));
         let limit = rng.choice([Duration::ZERO, ms(30), ms(300), Duration::from_secs(10)]).unwrap();
         let history = self.shared.history.clone();
+        let world = self.world.clone();
         self.shutdowns.push(process.clone().spawn(async move {
             let _ = timeout(WAIT_FOR_WORK, work_starts.notified()).await;
             sleep(ms(rng.u64(..40))).await;
-            process.note_closing();
+            process.note_closing(world.now() + limit * 4 / 5);
             history.note(Event::Closing { process: process.name.clone() });
             client.close_within(limit).await;
             sleep(EXIT_DELAY).await;

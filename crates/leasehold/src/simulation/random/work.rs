@@ -115,7 +115,11 @@ impl Caller {
             let mut further = this.history.begin(&this.process, this.further_lock.name(), Share::LOCK);
             let result = this.further_lock.acquire().await;
             let is_refused = result.as_ref().is_err_and(|error| error.kind() == ErrorKind::Closed);
-            assert!(!is_refused || !held.is_held(), "the closing client has refused spawned work");
+            let may_refuse = this.process.may_refuse_spawned_work(this.world.now());
+            assert!(
+                !is_refused || may_refuse || !held.is_held(),
+                "the closing client has refused spawned work"
+            );
             let guard = tolerate(result)?;
             further.acquired(&guard);
             further.begin_work();

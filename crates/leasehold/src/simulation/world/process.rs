@@ -1,7 +1,6 @@
 //! A process that runs a client, with its own tasks, clock and connections.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -34,7 +33,8 @@ pub(in crate::simulation) struct Process {
     world: World,
     tasks: Arc<Tasks>,
     clock: Arc<DriftingClock>,
-    is_closing: Arc<AtomicBool>,
+    /// Set once the client begins to close: the earliest time at which it may refuse spawned work.
+    refuses_work_from: Arc<OnceLock<Duration>>,
 }
 
 impl Process {
@@ -52,7 +52,7 @@ impl Process {
             world: world.clone(),
             tasks,
             clock,
-            is_closing: Arc::default(),
+            refuses_work_from: Arc::default(),
         }
     }
 
@@ -85,12 +85,16 @@ impl Process {
     }
 
     /// Notes that the process is about to close its client, which may report `Closed` from now on.
-    pub(in crate::simulation) fn note_closing(&self) {
-        self.is_closing.store(true, Relaxed);
+    pub(in crate::simulation) fn note_closing(&self, refuses_work_from: Duration) {
+        self.refuses_work_from.set(refuses_work_from).unwrap();
     }
 
     pub(in crate::simulation) fn is_closing(&self) -> bool {
-        self.is_closing.load(Relaxed)
+        self.refuses_work_from.get().is_some()
+    }
+
+    pub(in crate::simulation) fn may_refuse_spawned_work(&self, now: Duration) -> bool {
+        self.refuses_work_from.get().is_some_and(|from| now >= *from)
     }
 
     /// Stops all tasks for a while, as `SIGSTOP` does. The process's clock keeps running.
