@@ -1,8 +1,4 @@
 //! The settings and state that a client's handles and tasks share.
-//!
-//! A *handle* is a user's value that keeps the client running, and the *driver* is the owner of the client's background
-//! tasks. A *forked child* is a process that inherited the client through `fork`. The *table* has the state of each of
-//! the client's owners. A *hook* is a task that makes a user's runtime wait for pending releases when it shuts down.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,9 +1,4 @@
 //! Starts a client's background tasks, and stops them when the client is closed or dropped.
-//!
-//! The client's *table* has the state of each owner. A *pending* owner is still acquiring its lock. An *abandoned*
-//! owner belongs to a call that has ended, and is kept so that another waiter can use its grant. *Work* is the user's
-//! code that the library runs under a hold. A hold's *record* is the state that its guards share. A *watch* lets
-//! callers, its *watchers*, follow a lock's state without acquiring it.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,7 @@
 //! The life cycle of a hold: acquiring, waiting, renewing, losing and releasing.
 //!
-//! `README.md` here has the states of an owner and the tasks, and `docs/internals/architecture.md` the invariants.
+//! `README.md` here has the glossary, the states of an owner and the tasks. `docs/internals/architecture.md` has the
+//! invariants.
 //!
 //! Each module imports only those after it: [`driver`], [`tasks`], [`ops`], [`events`], [`context`], [`shutdown`],
 //! [`state`].

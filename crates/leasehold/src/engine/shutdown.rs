@@ -1,8 +1,8 @@
 //! Makes a runtime that shuts down wait briefly for pending releases.
 //!
 //! When `main` returns, its guards are dropped, then the runtime, and then the process exits, which ends the background
-//! thread. So each runtime that uses a client gets a *hook*: an idle task whose destructor waits for the releases. This
-//! is the only task that the engine spawns outside the background thread.
+//! thread. So each runtime that uses a client gets a hook, whose destructor waits for the releases. This is the only
+//! task that the engine spawns outside the background thread.
 //!
 //! A guard owned by another task may be dropped after that destructor has run. It then spawns a new task, which a
 //! runtime that is shutting down drops immediately, so the wait happens there.

@@ -1,14 +1,4 @@
 //! Sends an acquire request and applies its reply, for callers and for the recheck and join tasks.
-//!
-//! - A *pending* owner is one that is still acquiring. Its `Stage` tells its caller's task what to do next.
-//! - A waiter *passes* if it asked for no hold and its wait is over: the lock is free, or the latch or barrier has
-//!   opened.
-//! - A *clock anchor* pairs the time at which a request was sent with the server's time in its reply. It lets the
-//!   client compute the deadline of a later pushed grant, and so use the lock before claiming it.
-//! - The *table* has the state of each of the client's owners, and one entry with a recheck timer per awaited lock.
-//! - A *party* is a waiter at a barrier.
-//! - A *foreign* holder is another library or program.
-//! - A *requeue* makes each of the client's waiters for a lock repeat its request, to rejoin the queue at its ticket.
 
 use std::sync::Arc;
 use std::time::Duration;

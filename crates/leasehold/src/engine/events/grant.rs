@@ -1,9 +1,4 @@
 //! Handles grants, which arrive in push messages and in replies.
-//!
-//! The *table* has the state of each of the client's owners. A *pending* owner is still acquiring, and its `Stage`
-//! tells its caller's task what to do next. An *abandoned* owner belongs to a call that has ended, and is kept so that
-//! another waiter can use its grant. A waiter *passes* if it asked for no hold and its wait is over, as at a latch or
-//! barrier.
 
 use tracing::{debug, trace};
 

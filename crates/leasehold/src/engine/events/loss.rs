@@ -1,7 +1,4 @@
 //! Detects and reports the loss of a hold.
-//!
-//! A hold's `Record` is the state that its guards share, and its *observers* are the tasks that wait for a change of
-//! that state. A *forked child* is a process that inherited the client through `fork`.
 
 use tracing::warn;
 

@@ -1,6 +1,4 @@
 //! Wakes the callers that wait until a lock is free, once the server has let them pass.
-//!
-//! Such a waiter asks for no hold. It *passes* when a hand-over reaches its place in the queue, and its wait then ends.
 
 use std::task::Waker;
 

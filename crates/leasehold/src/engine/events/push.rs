@@ -1,16 +1,8 @@
 //! Handles push messages, in the backend task that reads them.
 //!
-//! - The *table* has the state of each of the client's owners, and a hold's *record* is the state that its guards
-//!   share.
-//! - An *awaited* lock is one for which this client has waiters.
-//! - A *watched* lock is one whose state a caller follows without acquiring it.
-//! - A *tracked* hold is one whose key the server reports changes to.
-//! - A *shared* hold is a hold of any kind but `Kind::Lock`, the exclusive lock. A *check* reads whether it still
-//!   exists. Unlike a renewal, it writes nothing, and so does not notify the other holders.
-//! - An invalidation does not say what has changed, so `Schedule::invalidate` makes an extra renewal due, whose reply
-//!   shows whether the hold still exists. It does so only a few times in a row, to bound the cost of spurious
-//!   invalidations. `Schedule::recheck` resets that limit first.
-//! - A *requeue* makes each of the client's waiters for a lock repeat its request, to rejoin the queue at its ticket.
+//! An invalidation does not say what has changed, so `Schedule::invalidate` makes an extra renewal due, whose reply
+//! shows whether the hold still exists. It does so only a few times in a row, to bound the cost of spurious
+//! invalidations. `Schedule::recheck` resets that limit first.
 
 use std::sync::Arc;
 use std::time::Duration;

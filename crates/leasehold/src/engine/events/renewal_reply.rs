@@ -1,9 +1,6 @@
 //! Applies the results of renewals and background claims.
 //!
-//! A hold's `schedule` decides when it is renewed. Its `record` is the state that its guards see, and its *observers*
-//! are the tasks that wait for a change of that state. The state is *at risk* from a failed renewal until the next
-//! successful one, and *safe* otherwise. A *background claim* is the claim of a grant whose caller already has its
-//! guard. A *fixed* lease ends at a set time, whereas a *renewed* lease is extended by each renewal.
+//! A hold's `schedule` decides when it is renewed.
 
 use tracing::{debug, trace, warn};
 

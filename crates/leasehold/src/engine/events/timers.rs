@@ -1,8 +1,7 @@
 //! Decides when an awaited lock is rechecked.
 //!
-//! A lock is *awaited* while this client has waiters for it. It has one timer for all of them. `recheck_by` only ever
-//! brings that timer forward, and returns `true` if the recheck task would sleep past it and must be woken. A *foreign*
-//! holder is another library.
+//! `recheck_by` only ever brings the lock's timer forward, and returns `true` if the recheck task would sleep past it
+//! and must be woken.
 
 use std::time::Duration;
 

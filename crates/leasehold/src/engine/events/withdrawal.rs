@@ -5,13 +5,9 @@
 //! start. A withdrawal instead removes the owner only if it has no grant. A withdrawal never changes a hold, so it does
 //! no harm if it arrives late.
 //!
-//! A caller at its time limit waits for the result. The owner of a dropped call is *abandoned*, and its grant is
-//! offered to another waiter of this client. That is the newest one, because the oldest is the next to be dropped. A
-//! grant is offered only once, so that a client whose calls are all dropped cannot keep the lock.
-//!
-//! The *table* has the state of each of the client's owners. A *pending* owner is still acquiring, and its `Stage`
-//! tells its caller's task what to do next. The stage is `Withdrawing` while the caller waits for the server's reply,
-//! and `Withdrawn` once it has given up without a grant.
+//! A caller at its time limit waits for the result. The owner of a dropped call is abandoned, and its grant is offered
+//! to another waiter of this client. That is the newest one, because the oldest is the next to be dropped. A grant is
+//! offered only once, so that a client whose calls are all dropped cannot keep the lock.
 
 use parking_lot::MutexGuard;
 use tracing::debug;

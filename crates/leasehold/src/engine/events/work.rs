@@ -1,9 +1,4 @@
 //! Keeps a lock from passing on while work executes under it, and reports work that is abandoned.
-//!
-//! *Work* is the user's code that the library runs under a hold. *Spawned* work is a task of `run_spawned`, which
-//! continues to its end when the client closes. All other work is interrupted by the loss of its hold. A hold's
-//! `Record` is the state that its guards share. It includes the `Usage`, which counts both kinds of work. The hold's
-//! *observers* are the tasks that wait for a change of its state.
 
 use std::time::Duration;
 

@@ -1,12 +1,4 @@
 //! One call that acquires a lock, and its cleanup if the call fails or is cancelled.
-//!
-//! The *table* is the client's record of its owners, indexed by `OwnerId::count`. An owner is *pending* until it has a
-//! hold. It is *abandoned* if its call has ended while it has a grant or may still get one. The client then *offers*
-//! that grant to another of its waiters. An owner *needs a tombstone* if one of its requests is in flight or has an
-//! unknown outcome, and could therefore reach the server after its release.
-//!
-//! An owner's *stage* tells its call what to do next. It is `Waiting` until there is a result to handle. A *guard* is
-//! the value through which the user has a hold. The *renewal task* renews all holds of the client in the background.
 
 use std::future::poll_fn;
 use std::sync::Arc;

@@ -3,10 +3,6 @@
 //! A lock is busy only if a reply from about the time of the limit shows that. An earlier reply proves nothing, because
 //! the holder may have left while the network was silent.
 //!
-//! A *sighting* is what a reply showed of the holder, with the time at which its request was sent. The *grace period*
-//! is the time after the limit in which the client still waits for replies. An owner *needs a tombstone* if one of its
-//! requests may still reach the server.
-//!
 //! Replicas are *required* if the client counts a hold only once they have acknowledged it. While required replicas are
 //! missing, each contender holds the lock on the primary until its request fails. It looks like a holder, although
 //! nobody can use the lock.

@@ -1,11 +1,4 @@
 //! Turns a grant into a hold. The hold starts at once if its deadline is certain, and otherwise after a claim.
-//!
-//! An *anchor* is a reply that named a previous holder of the lock, and so is known to precede the grant. It relates
-//! the server's clock to the client's, so that the client can compute the deadline of a pushed grant without another
-//! request.
-//!
-//! A hold *starts early* if the caller gets it before the claim, which the renewal task then sends in the background. A
-//! *fixed* hold has a lease that is not renewed.
 
 use tracing::debug;
 

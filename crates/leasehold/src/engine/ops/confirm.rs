@@ -4,10 +4,6 @@
 //! failover can put the owner back in the queue, from which it gets any number. `loss::lose` marks a hold as lost,
 //! notifies its observers and queues its release. `Record::expiry_reason` is `Unreachable` if the latest renewal of a
 //! renewed lease failed, and otherwise `Expired`.
-//!
-//! A `Record` is the state that a hold's users and the client's tasks share. Its *observers* are the tasks that wait
-//! for a change of that state. A *fixed* hold has a lease that is not renewed. A hold is *at risk* from a failed
-//! renewal until the next successful one.
 
 use std::time::Duration;
 

@@ -4,9 +4,6 @@
 //! and sends a release only at its deadline, in case no client has adopted the hold. The adoption leaves a tombstone,
 //! so that a late acquire request of the previous owner cannot get the lock. It also sets the full lease, so that no
 //! renewal has to follow at once.
-//!
-//! The *table* is the client's record of its owners, indexed by `OwnerId::count`. A *guard* is the value through which
-//! the user has a hold. *Re-entry* gives a holder further guards for the same hold.
 
 use std::sync::Arc;
 

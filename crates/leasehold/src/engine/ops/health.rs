@@ -1,7 +1,4 @@
 //! Checks whether the servers reply, can push and accept writes, and counts the holds at risk.
-//!
-//! A *shard* is a server that stores a part of the names, such as one primary of a cluster. A standalone server is a
-//! single shard. A hold is *at risk* if its latest renewal has failed.
 
 use std::time::Duration;
 

@@ -1,17 +1,16 @@
 //! Keeps large requests from starving when all waits have time limits.
 //!
 //! When the queue is longer than the callers' time limits allow, every waiter reaches the head with almost no time
-//! left. That is enough for a request that needs one holder to leave. It is not enough for a *large* request: a writer,
-//! or a request for several permits. If a large request gives up at the head, the client's next call with a time limit
-//! and the same share inherits its ticket.
+//! left. That is enough for a request that needs one holder to leave, but not for a large request. If a large request
+//! gives up at the head, the client's next call with a time limit and the same share inherits its ticket.
 //!
 //! The ticket goes to a new call and not to an existing waiter, because a new call has its whole limit for the holders
 //! to leave. It therefore does not matter that smaller requests are served before it arrives.
 //!
 //! Two rules keep these calls from starving the other waiters. A ticket is inherited only once, because large requests
 //! that never fit would otherwise block the queue indefinitely. And a ticket is kept only if smaller requests hold the
-//! lock, because large requests could otherwise keep the lock among themselves: while one of them held it, the next large
-//! request would give up at the head and leave another ticket.
+//! lock, because large requests could otherwise keep the lock among themselves: while one of them held it, the next
+//! large request would give up at the head and leave another ticket.
 
 use super::acquisition::Acquisition;
 use crate::types::Busy;

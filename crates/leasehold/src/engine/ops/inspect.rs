@@ -1,6 +1,4 @@
 //! Inspects a lock, asks an inspected holder to stop, and releases an inspected hold by force.
-//!
-//! A *foreign* value is one that another library or program has stored under the lock's key.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

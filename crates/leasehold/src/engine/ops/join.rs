@@ -3,8 +3,7 @@
 //! A call does not depend on another call of its client, whose future may not be polled. Calls therefore join the queue
 //! in the order in which their requests reach the server.
 //!
-//! A client *subscribes* to the channel on which the server sends its push messages, such as grants. It does so only
-//! once a call has to wait, because most calls find their lock free. A *party* is a waiter at a barrier.
+//! The client subscribes only once a call has to wait, because most calls find their lock free.
 
 use super::acquisition::Acquisition;
 use crate::backend::api::BackendError;

@@ -6,9 +6,6 @@
 //!
 //! A hold's *terms* are its lease kind (renewed or fixed), its limits (`max_hold` and `stall_after`) and its
 //! `min_hold`. *Provisional* terms are a renewed lease with no limit and no minimum.
-//!
-//! A *guard* is the value through which the user has a hold. To *restart* is to release an owner and continue as a new
-//! one.
 
 use std::sync::Arc;
 use std::time::Duration;

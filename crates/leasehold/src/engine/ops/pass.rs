@@ -1,10 +1,7 @@
 //! Waits without taking a hold: until a lock is free, or until a latch or barrier opens.
 //!
-//! A waiter *passes* when the server reports that this has happened. A *party* is a waiter at a barrier. In this file,
-//! `Kind::Lock` means a caller that waits until an exclusive lock is free. The *grace period* is the time after the
-//! limit in which the client still waits for replies.
-//!
-//! A *latch* opens when its count reaches zero, and a *barrier* when enough parties have arrived.
+//! A latch opens when its count reaches zero, and a barrier when enough parties have arrived. In this file,
+//! `Kind::Lock` means a caller that waits until an exclusive lock is free.
 
 use std::pin::pin;
 use std::sync::Arc;

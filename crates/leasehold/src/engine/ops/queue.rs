@@ -3,14 +3,7 @@
 //! A client may have 100,000 sleeping waiters, so the steps before and after the sleep are boxed to keep their
 //! futures small.
 //!
-//! An owner's *stage* is `Waiting` or `Withdrawing` while it waits for the server. Any other stage is a result that the
-//! caller must handle. A waiter that wants no hold *passes* when its lock is free, or when its latch or barrier opens.
-//! A *party* is a waiter at a barrier. A *sighting* is what the latest reply showed of the holder. To *restart* is to
-//! release the owner and continue as a new one with the same ticket.
-//!
-//! A client *subscribes* to the channel on which the server sends its push messages, such as grants. A client that
-//! *polls* gets no such messages, and learns of a grant from its rechecks. The *table* is the client's record of its
-//! owners, indexed by `OwnerId::count`.
+//! A client that *polls* gets no push messages, and learns of a grant from its rechecks.
 
 use std::future::poll_fn;
 use std::task::Poll;

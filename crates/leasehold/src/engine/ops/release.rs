@@ -3,9 +3,8 @@
 //! `loss::hold_state` returns a hold's state, and first marks the hold as lost if it is past its deadline or a limit.
 //! `panic::contain` catches and logs a panic, which must not escape from a destructor.
 //!
-//! A *guard* is the value through which the user has a hold. `ReleaseGuard` is unrelated to it. The *cleanup task*
-//! sends the releases that no caller waits for. `min_hold` is the time after its acquisition for which a lock stays
-//! unavailable, even if it is released.
+//! `ReleaseGuard` is unrelated to the user's guards. `min_hold` is the time after its acquisition for which a lock
+//! stays unavailable, even if it is released.
 
 use std::time::Duration;
 

@@ -1,9 +1,4 @@
 //! Acquires a lock without waiting for it.
-//!
-//! The *grace period* is the time after a call's limit in which the client still waits for replies. To *restart* is to
-//! release the owner and continue as a new one.
-//!
-//! An owner's *stage* is the result of its latest request, or `Waiting` if it has none to handle.
 
 use std::pin::pin;
 use std::sync::Arc;

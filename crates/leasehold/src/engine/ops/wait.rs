@@ -1,7 +1,4 @@
 //! Waits in a lock's queue for a hold.
-//!
-//! The *grace period* is the time after a call's limit in which the client still waits for replies. To *restart* is to
-//! release the owner and continue as a new one with the same ticket.
 
 use std::pin::pin;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! One watcher's view of a watched lock, and a single read of the same state.
 //!
-//! The client's *watch task* reads each watched lock when it may have changed, and publishes the result to all watchers
-//! of that lock. A *forked child* is a process that has inherited the client through `fork`, without that task.
+//! The watch task reads each watched lock when it may have changed, and publishes the result to all watchers of that
+//! lock. A forked child does not have that task.
 
 use std::sync::Arc;
 

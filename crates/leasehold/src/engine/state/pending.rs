@@ -1,11 +1,7 @@
 //! The state of an owner that does not hold its lock yet.
 //!
-//! A waiter at a latch or barrier, or one that waits until a lock is free, asks for no hold, so `share.is_hold()` is
-//! `false` for it. It *passes* when the server ends its wait.
-//!
-//! A *party* is a waiter at a barrier. To *try* is to ask for the lock without joining its queue. An owner is
-//! *abandoned* if its call was dropped while a grant for it may still arrive. Another waiter of the client can *take
-//! over* such an owner, and use its grant. The *table* is the client's table of owners.
+//! `share.is_hold()` is `false` for a waiter that asks for no hold. To *try* is to ask for the lock without joining its
+//! queue.
 
 use std::sync::Arc;
 use std::task::Waker;

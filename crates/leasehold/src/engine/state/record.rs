@@ -1,11 +1,8 @@
 //! The state of one hold, shared by its guards and the background tasks.
 //!
-//! A hold is *live* while the client renews it. It is *at risk* from a failed renewal until the next successful one. It
-//! is *closing* while the client closes and work still executes under it: users then see it as lost, but it stays live
-//! until the work has stopped. Its *limits* are `max_hold` and `stall_after`, which end it even if it could be renewed.
-//!
-//! An *observer* is code that follows the hold: it waits for its end, its state changes or a request to stop, or runs
-//! work under it. To *publish* is to tell the observers of a change. The *table* is the client's table of owners.
+//! A hold is *live* while the client renews it. It is *closing* while the client closes and work still executes under
+//! it: users then see it as lost, but it stays live until the work has stopped. To *publish* is to tell the observers
+//! of a change.
 
 use std::num::NonZeroU16;
 use std::sync::OnceLock;

@@ -1,7 +1,4 @@
 //! The wake-up times of all holds, grouped into buckets so that holds due together are renewed together.
-//!
-//! A hold's *wake-up* is the time at which the renewal task must next look at it. A *bucket* has the owners whose
-//! wake-ups fall into one interval of about 8 ms.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,16 +1,10 @@
 //! The table of a client's owners, and the indexes that are kept in step with it.
 //!
-//! An owner is *pending* while its call is acquiring the lock. It is *idle* if it has no request in flight and no
-//! result to handle. It is *abandoned* if its call has ended while a grant for it may still arrive.
-//!
 //! A lock's `waiting` set has its waiters in `Stage::Waiting`, ordered by `position`. Waiters without a ticket sort
 //! last, so the range `..position(None, 0)` has exactly those with a ticket.
 //!
-//! The renewal queue groups holds into *buckets* of about 8 ms, and finds a hold by its wake-up time. A change of that
-//! time must therefore also move the hold in the queue.
-//!
-//! A hold is *tracked* if the server reports changes to its key. A *shared hold* is a hold of a read-write lock, a
-//! semaphore or a numbered permit. A *party* is a waiter at a barrier, which *passes* when the barrier opens for it.
+//! The renewal queue finds a hold by its wake-up time. A change of that time must therefore also move the hold in the
+//! queue.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

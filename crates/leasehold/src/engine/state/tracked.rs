@@ -1,10 +1,8 @@
 //! The holds whose keys the server tracks, so that it reports changes to them.
 //!
-//! A *shared hold* is a hold of a read-write lock, a semaphore or a numbered permit. Its *record* is the key in which
-//! the server stores all holders of that primitive. An invalidation of an exclusive hold causes a renewal. For a shared
-//! hold, that renewal would change the record, and make all other holders renew in turn. An invalidation of a record
-//! therefore *marks* the client's holds in it for a *check*, which is a read that shows whether they still exist or
-//! were asked to stop.
+//! An invalidation of an exclusive hold causes a renewal. For a shared hold, that renewal would change the shared
+//! record, and make all other holders renew in turn. An invalidation of a shared record therefore marks the client's
+//! holds in it for a check.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};

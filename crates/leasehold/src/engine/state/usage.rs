@@ -1,6 +1,4 @@
 //! What the guards of a hold use it for: the work that executes under it, and the access that they rely on.
-//!
-//! *Work* is a future or closure that the user has given to the library to run while the lock is held.
 
 use std::sync::Arc;
 

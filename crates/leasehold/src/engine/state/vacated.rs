@@ -1,8 +1,8 @@
 //! The tickets of large requests that have reached their time limit at the head of a queue.
 //!
-//! A request is *large* if its share is more than one, as for a writer or several permits. In a long queue, a call with
-//! a time limit reaches the head with too little time left for several holders to leave, so large requests would
-//! starve. The client's next call for the same lock and share therefore reuses the ticket, and starts at the head.
+//! In a long queue, a call with a time limit reaches the head with too little time left for several holders to leave,
+//! so large requests would starve. The client's next call for the same lock and share therefore reuses the ticket, and
+//! starts at the head.
 
 use std::collections::VecDeque;
 use std::time::Duration;

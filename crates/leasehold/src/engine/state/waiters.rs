@@ -1,11 +1,6 @@
 //! The locks that this client is waiting for, each with its waiters and one recheck timer.
 //!
-//! In a *requeue*, a lock's waiters repeat their requests with their tickets, because the server has lost its queue. An
-//! *anchor* is a reply that relates the server's clock to the client's, from which the client computes the deadline of
-//! an unclaimed grant. A caller that wants no hold *passes* when the server ends its wait.
-//!
-//! A waiter's *stage* is `Waiting` until it has a result or begins to withdraw. The *first waiter* is the earliest of
-//! this client's waiters in that stage. A timer makes the recheck task repeat that waiter's request.
+//! The timer makes the recheck task repeat the request of the lock's first waiter.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;

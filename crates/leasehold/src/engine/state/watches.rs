@@ -7,10 +7,9 @@
 //! A holder renews three times per lease, so a lock that is read on its own costs three requests per lease. For
 //! comparison, a waiter sends 1 to 1.5 rechecks.
 //!
-//! A *watcher* is a caller that follows a lock's state without acquiring it. A *read* fetches that state, and asks the
-//! server to track the lock's key. The server stops tracking a key only when it is written, which may never happen to a
-//! free lock, so the key would stay in the server's tracking table. When such a lock's last watcher leaves, the client
-//! therefore *untracks* it with a request.
+//! A read fetches a lock's state, and asks the server to track its key. The server stops tracking a key only when it is
+//! written, which may never happen to a free lock, so the key would stay in the server's tracking table. When such a
+//! lock's last watcher leaves, the client therefore untracks it with a request.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;

@@ -1,7 +1,6 @@
 //! Groups the holds that one script call can renew or check.
 //!
-//! A key's *hash tag* is the part of it that chooses its shard. A reply is *overdue* once the client stops relying on
-//! it and retries the request.
+//! A key's *hash tag* is the part of it that chooses its shard.
 
 use std::time::Duration;
 

@@ -1,9 +1,4 @@
 //! The recheck task, which repeats a waiter's acquire request when its lock's timer is due.
-//!
-//! A lock is *awaited* while this client has waiters for it. It has one timer, and one of its waiters is rechecked when
-//! that fires. A waiter is *idle* if it has no request in flight and no result to handle. A lock is *requeueing* if the
-//! server may have lost its queue, so that each of the client's waiters must repeat its request to rejoin at its
-//! ticket.
 
 use std::task::Waker;
 use std::time::Duration;

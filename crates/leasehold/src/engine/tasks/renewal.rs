@@ -1,9 +1,5 @@
 //! The renewal task, which renews holds in batches, claims grants that are already in use, and expires holds. It also
 //! checks the shared holds.
-//!
-//! A hold *starts early* if its caller gets the guard while the server has only made a grant. This task then sends the
-//! claim. A reply is *overdue* when it has taken so long that the request is retried. A hold is *at risk* from a failed
-//! or overdue renewal until the next successful one. A *shared* hold is one of any primitive but the exclusive lock.
 
 use std::iter::repeat;
 use std::pin::pin;

@@ -1,13 +1,11 @@
 //! Detects that a shared hold was deleted or asked to stop, without waiting for the next renewal.
 //!
-//! The server reports the next change of a tracked record, which is usually another holder's renewal. Answering that
-//! with a renewal would notify all other holders in turn, so the client answers with a read, at most once per
+//! The server reports the next change of a tracked shared record, which is usually another holder's renewal. Answering
+//! that with a renewal would notify all other holders in turn, so the client answers with a read, at most once per
 //! [`INTERVAL`].
 //!
-//! A *shared hold* is a hold of a read-write lock, a semaphore or a numbered permit. Its *record* is the key in which
-//! the server stores all holders of that primitive. A hold is *marked* when its record may have changed, which makes
-//! the next round check it. An invalidation marks it. So does a write by this client: any write ends the tracking of a
-//! key, the server need not report a client's own writes, and the check starts the tracking again.
+//! An invalidation marks a hold for the next round of checks. So does a write by this client: any write ends the
+//! tracking of a key, the server need not report a client's own writes, and the check starts the tracking again.
 
 use std::convert::Infallible;
 use std::time::Duration;

@@ -9,9 +9,6 @@
 //! key in one script. Other clients that watch the lock see a change, and read it again. If the server refuses the
 //! write, or the client closes or stays disconnected first, the key remains in the server's tracking table until the
 //! next write. `tracking-table-max-keys` limits that table.
-//!
-//! A lock is *watched* while a caller follows its state without acquiring it. Such a caller is a *watcher*. To
-//! *untrack* a lock is to make the server stop tracking its key.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
