@@ -5,7 +5,7 @@
 //! the job. It has another name and handles no signal, so it survives only if the signal was sent by name.
 
 use std::os::fd::OwnedFd;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::signal::SigSet;
@@ -18,8 +18,12 @@ use super::sys;
 /// A suspended witness never replies.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The socket that is the input and output of `cat`. The process exits when this is dropped, and `orphans` reaps it.
-pub(super) struct Witness(UnixStream);
+/// Dropping this kills and reaps the process.
+pub(super) struct Witness {
+    cat: Child,
+    /// The input and output of `cat`.
+    socket: UnixStream,
+}
 
 impl Witness {
     /// Fails on a system without `cat`.
@@ -29,17 +33,27 @@ impl Witness {
         let mut cat = Command::new("cat");
         cat.stdin(other_end.try_clone()?).stdout(other_end).stderr(Stdio::null());
         sys::configure_child(&mut cat, SigSet::empty());
-        cat.spawn()?;
         own_end.set_nonblocking(true)?;
-        UnixStream::from_std(own_end).map(Self)
+        let socket = UnixStream::from_std(own_end)?;
+        Ok(Self { cat: cat.spawn()?, socket })
     }
 
     /// A process that has been sent a fatal signal cannot reply, even if it has not exited yet.
     pub(super) async fn has_survived(&mut self) -> bool {
         let echo = async {
-            self.0.write_u8(0).await?;
-            self.0.read_u8().await
+            self.socket.write_u8(0).await?;
+            self.socket.read_u8().await
         };
         matches!(timeout(REPLY_TIMEOUT, echo).await, Ok(Ok(_)))
+    }
+}
+
+impl Drop for Witness {
+    fn drop(&mut self) {
+        // If a signal has ended `cat`, `orphans` may have reaped it, and its PID could have been reused.
+        if matches!(self.cat.try_wait(), Ok(None)) {
+            let _ = self.cat.kill();
+            let _ = self.cat.wait();
+        }
     }
 }

@@ -92,3 +92,14 @@ async fn cron_reaps_orphans_and_stops_on_term() {
     send(init, Signal::TERM);
     assert_eq!(wait_for_exit(unshare).await.code, Some(0));
 }
+
+#[tokio::test]
+async fn cron_leaves_no_process_to_a_first_process_that_does_not_reap() {
+    let server = Server::start().await;
+    let script = r#""$LEASEHOLD" cron a '* * * * * *' -c 'echo ran' & exec sleep 600"#;
+    let Some(mut unshare) = container(&server, true, script).await else { return };
+    // Each worker has exited before the next one starts.
+    read_until(&mut unshare.stdout, "ran\nran\nran\n").await;
+    let init = children(pid(&unshare))[0];
+    assert_eq!(children(init).len(), 1, "only cron is a child of the first process");
+}
