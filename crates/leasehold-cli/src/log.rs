@@ -26,7 +26,7 @@ pub(crate) enum Format {
     Json,
 }
 
-/// The target of the warnings that a scheduled job did not run as planned, here and in the library. They are logged
+/// The target of the warnings that a job did not run as planned, here and in the library. They are logged
 /// even with `--quiet`, which crontab lines use.
 pub(crate) const SCHEDULE: &str = "leasehold::schedule";
 

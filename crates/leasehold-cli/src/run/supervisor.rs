@@ -297,6 +297,7 @@ impl Supervisor<'_> {
             Cause::LeftoverProcesses => {
                 self.summary.leftovers_terminated = true;
                 warn!(
+                    target: SCHEDULE,
                     lock = name,
                     "the job exited and left processes behind; terminating them, so their work may be \
                      incomplete (--linger sets how long they may run, and -o leaves them alone)"

@@ -37,6 +37,15 @@ async fn leftovers_are_terminated_with_a_warning_after_the_linger_time() {
     assert!(job_processes(owner).is_empty());
 }
 
+/// dash reads the `job &> log` of bash as `job & > log`, which this line spells out for every `sh`.
+#[tokio::test]
+async fn terminating_a_job_that_sh_started_in_the_background_is_reported_with_quiet() {
+    let server = Server::start().await;
+    let arguments = ["-q", "run", "a", "--cron=@yearly", "--linger=200ms", "-c", "sleep 600 & > /dev/null"];
+    let output = execute(&mut leasehold(&server, &arguments)).await;
+    assert!(output.err.contains("left processes behind"), "{output:?}");
+}
+
 #[tokio::test]
 async fn leftovers_end_at_once_on_a_lost_lock_or_an_interrupt() {
     let server = Server::start().await;
