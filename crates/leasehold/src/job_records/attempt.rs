@@ -64,7 +64,8 @@ impl SlotAttempt {
         self.slot.scheduled_at()
     }
 
-    /// Returns the number of this attempt in its slot, starting at 1.
+    /// Returns the number of this attempt in its slot, starting at 1. It is 0 for work that
+    /// [could not start](crate::OpenSlot::unstarted_attempt).
     #[must_use]
     pub fn number(&self) -> u32 {
         self.number

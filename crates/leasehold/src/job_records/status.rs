@@ -100,6 +100,14 @@ impl JobStatus {
         })
     }
 
+    /// Returns `true` if [`Lock::retry_job`](crate::Lock::retry_job) has given the job's current failure another
+    /// attempt, and no attempt is running.
+    #[must_use]
+    pub fn is_retry_waiting(&self) -> bool {
+        self.running().is_none()
+            && self.attempts.failed().is_some_and(|failed| failed.retry == Retry::Granted)
+    }
+
     /// Returns how many runs have been lost since the record was [created](Self::created_at). A later success does not
     /// lower the number, so alert when it rises.
     ///

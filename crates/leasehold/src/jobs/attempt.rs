@@ -16,6 +16,7 @@ use crate::guard::Held;
 use crate::job_records::attempt::{Retry, bounded_error};
 use crate::job_records::rules::start::Refusal;
 use crate::job_records::{FailedAttempt, SlotAttempt, Success};
+use crate::types::busy::ClientHolder;
 use crate::types::{Error, ErrorKind, Phase};
 
 /// The result of [`OpenSlot::start`]. See [`OpenSlot`] for an example.
@@ -181,6 +182,34 @@ impl OpenSlot {
             .ok_or_else(|| Error::new(ErrorKind::Protocol, "the slot is still open").with_lock(lock.name()))
     }
 
+    /// Returns an attempt with the number 0, which stands for work that cannot start, such as a missing program. Sends
+    /// nothing, and needs no hold.
+    ///
+    /// Pass it to [`record_failure`](Self::record_failure). The job is then [failed](crate::JobStatus::is_failed), but
+    /// the slot keeps all of its attempts, and no [delay](crate::Slot::retry_after) applies. If an attempt has already
+    /// started in the slot, its result stays.
+    #[must_use]
+    pub fn unstarted_attempt(&self) -> SlotAttempt {
+        let Checked { lock, id, records, .. } = &*self.0;
+        let holder = ClientHolder {
+            owner: lock.driver.context.new_owner().to_string(),
+            token: 0,
+            since: Some(records.read_at),
+            lease: Some(Duration::ZERO),
+            observed_at: records.read_at,
+            holder_info: String::from(&*lock.spec.holder_info),
+        };
+        SlotAttempt {
+            slot: self.slot().id.clone(),
+            number: 0,
+            id: *id,
+            holder: Box::new(holder),
+            missed: None,
+            retry: Retry::After(Duration::ZERO),
+            by_loop: false,
+        }
+    }
+
     /// Records that `attempt` has failed, with the first 512 bytes of `error` and the exit code of a program. This also
     /// works after the lock was lost.
     ///
@@ -215,8 +244,13 @@ impl OpenSlot {
             }
             unrecorded.clone_from(&failure);
         }
-        lock.slot_request(SlotOp::Fail { slot, failure: &failure }).await?;
+        let records = lock.slot_request(SlotOp::Fail { slot, failure: &failure }).await?;
         self.0.unrecorded.lock().take();
+        // No start has recorded the schedule, or made the job due at the following slot.
+        if attempt.number == 0 && slot.next_run.is_some() {
+            let replaces = records.job.as_ref().is_none_or(|job| job.next_run.is_none());
+            lock.slot_request(SlotOp::Register { slot, replaces, pause: None }).await?;
+        }
         Ok(())
     }
 

@@ -107,13 +107,15 @@ impl Planner {
         // useless.
         let has_attempts =
             |open: &OpenSlot| open.running().is_none_or(|run| run.number() < self.slot.rules.attempts);
+        // After a failure to start, the first attempt is still to come, unless an operator has asked for a retry.
+        let is_retry = |failure: &FailedAttempt| failure.attempt.number > 0 || is_retried;
         self.due = Some(match open.filter(has_attempts) {
             None => next,
             // An attempt has failed, and the delay before its retry has not passed.
             Some(open) if !open.retry_in().is_zero() => next.min(now + open.retry_in()),
             // This instance waits to take over if the running attempt fails, or retries one that has failed.
             // `max_lateness` limits only the first attempt, so the wait may last until the next occurrence.
-            Some(open) if open.running().is_some() || open.last_failure().is_some() => {
+            Some(open) if open.running().is_some() || open.last_failure().is_some_and(is_retry) => {
                 return Ok(Step::Acquire(open, between(now, next)));
             }
             Some(open) => {

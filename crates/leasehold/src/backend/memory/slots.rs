@@ -207,8 +207,11 @@ impl Job<'_> {
         }
 
         // A record that the store has lost since the start gets the failure although it has no running attempt.
-        let is_slot_lost = self.attempts(&slot.id).is_none();
-        let is_job_lost = self.status().is_none() || (is_slot_lost && self.success(&slot.id).is_none());
+        // So do the records of a slot in which no attempt has started.
+        let previous = self.attempts(&slot.id).and_then(Attempts::latest);
+        let is_unknown = self.success(&slot.id).is_none() && previous.is_none_or(|last| last.number == 0);
+        let is_slot_lost = is_unknown || self.attempts(&slot.id).is_none();
+        let is_job_lost = is_unknown || self.status().is_none();
         let is_own = |attempt: &SlotAttempt| attempt.is_same(&failure.attempt);
         let end = |attempts: &mut Attempts, is_lost: bool| {
             if attempts.running.take_if(|running| is_own(running)).is_some() || is_lost {
@@ -223,6 +226,10 @@ impl Job<'_> {
         let slot_end = slot.attempts_lifetime().end(now);
         end(self.records.attempts.update(self.key(&slot.id), now, slot_end), is_slot_lost);
         let job = self.status_mut(slot);
+        if is_unknown {
+            // A start would have counted the failure that this one replaces.
+            job.count_failure(Some(&slot.id), now);
+        }
         end(&mut job.attempts, is_job_lost);
         job.count_failure(Some(&slot.id), now);
         if ends_run_of_loop {

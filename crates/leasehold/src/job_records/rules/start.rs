@@ -10,7 +10,8 @@
 //! 5. The caller's delay has not passed since the previous attempt failed. After a crash, the delay counts from the start
 //!    of that attempt.
 //!
-//! If a retry was granted after the previous attempt, cases 2, 3 and 5 do not apply.
+//! Cases 2, 3 and 5 do not apply if a retry was granted after the previous attempt. Nor do they apply after a failure
+//! to start, which has the number 0.
 
 use std::time::Duration;
 
@@ -50,7 +51,8 @@ impl<'a> StartRequest<'a> {
         if let Some(pause) = self.job.and_then(|job| job.pause_of(self.slot, self.now)) {
             return Some(Refusal::Paused(pause));
         }
-        let previous = self.attempts.latest().filter(|previous| previous.retry != Retry::Granted);
+        let previous =
+            self.attempts.latest().filter(|previous| previous.number > 0 && previous.retry != Retry::Granted);
         if previous.is_some_and(|previous| previous.retry == Retry::Stopped) {
             return Some(Refusal::Stopped);
         }

@@ -3,7 +3,7 @@
 --
 -- Named arguments
 --   slot_from, slot_keep, job_from, job_keep
---   attempt    the attempt without its time
+--   attempt    the attempt without its time; its number is 0 if the work could not start
 --   error      the description of the failure
 --   exit_code  if the work was a program
 -- First write
@@ -11,7 +11,7 @@
 local name, job_key, attempts_key = KEYS[1], KEYS[3], KEYS[5]
 
 --@include server_time require_writable read_records records_reply lifetime write_job_record parse_attempt fail_running
---@include read_named_args write_job count_failure note_loop mark_stopped
+--@include read_named_args write_job count_failure note_loop mark_stopped previous_attempt
 local request = read_named_args()
 local now, stamp = server_time()
 require_writable(name)
@@ -31,8 +31,14 @@ if is_own(records.attempts.running) then
   note_loop(records.job, own, now)
   attempt = parse_attempt(records.attempts.running).is_stopped and mark_stopped(attempt) or attempt
 end
--- The server has lost the start of the attempt. Other clients may have written a new record of the job since.
-local is_unknown = not next(records.attempts) and not records.success
+-- No attempt has started in the slot: the work could not start, or the server has lost the start. Other clients may
+-- have written a new record of the job since.
+local previous = previous_attempt(records)
+local is_unknown = not records.success and (not previous or previous.number == 0)
+if is_unknown then
+  -- A start would have counted the failure that this one replaces.
+  count_failure(records.job, own.slot, now)
+end
 for _, record in ipairs({records.attempts, records.job}) do
   if is_own(record.running) or not next(record) then
     fail_running(record, attempt)

@@ -14,7 +14,7 @@ local function may_start(request, records, now)
     return false
   end
   local previous = previous_attempt(records)
-  if not previous or previous.is_granted then
+  if not previous or previous.number == 0 or previous.is_granted then
     return true
   end
   local has_attempts_left = previous.number < tonumber(request.max_attempts)
