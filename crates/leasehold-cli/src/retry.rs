@@ -1,13 +1,13 @@
 //! `retry`: gives a failed or stopped slot another attempt.
 
-use leasehold::{JobStatus, Slot};
+use leasehold::{JobStatus, Schedule, Slot, SlotAttempt};
 use tracing::{info, warn};
 
 use crate::args::Retry;
 use crate::exit::{self, ExitResult, Failure};
 use crate::name::unknown_job;
 use crate::settings::Settings;
-use crate::text::command_for;
+use crate::text::{command_for, shell_word};
 use crate::{connect, run};
 
 pub(crate) async fn retry(settings: &Settings, Retry { name, slot }: &Retry) -> ExitResult {
@@ -26,11 +26,16 @@ pub(crate) async fn retry(settings: &Settings, Retry { name, slot }: &Retry) -> 
         };
         return Err(Failure::new(exit::NO, reason));
     };
-    info!(
-        lock = name,
-        "{name} has one more attempt for {}; start the job as usual, or wait a minute if it runs under `leasehold cron`",
-        failure.attempt().slot()
-    );
+    let slot = failure.attempt().slot();
+    let advice = if job.as_ref().is_some_and(|job| has_later_occurrence(job, failure.attempt())) {
+        format!(
+            "that is no longer the latest occurrence, so start the job with `leasehold run` and --slot={} --force",
+            shell_word(&slot)
+        )
+    } else {
+        "start the job as usual, or wait a minute if it runs under `leasehold cron`".to_owned()
+    };
+    info!(lock = name, "{name} has one more attempt for {slot}; {advice}");
     if let Some(pause) = job.as_ref().and_then(JobStatus::pause) {
         warn!(
             lock = name,
@@ -39,4 +44,10 @@ pub(crate) async fn retry(settings: &Settings, Retry { name, slot }: &Retry) -> 
         );
     }
     Ok(exit::OK)
+}
+
+/// Whether the job's usual command line now runs a later occurrence than that of `attempt`.
+fn has_later_occurrence(job: &JobStatus, attempt: &SlotAttempt) -> bool {
+    let next = || Schedule::new(job.schedule()?, job.zone()?).ok()?.next_after(attempt.scheduled_at()?);
+    next().is_some_and(|next| next <= job.read_at())
 }

@@ -95,7 +95,7 @@ fn with_common_rules(command: clap::Command) -> clap::Command {
     ("Run a job on one machine at a time", "leasehold run nightly-report -c './report.sh > report.csv'"),
     (
         "Run a job at 02:00 every day, on one of the machines that run this command",
-        "leasehold cron backup '0 2 * * *' -c './dump | gzip > backup.gz'",
+        "leasehold cron backup '0 2 * * *' -c './dump > backup.sql'",
     ),
     ("See who holds a lock and who waits for it", "leasehold show nightly-report"),
 ]))]
@@ -104,7 +104,7 @@ pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) server: Server,
 
-    /// Log only errors, and warnings that a scheduled job did not run as planned
+    /// Log only errors, and warnings that a job did not run as planned
     #[arg(short, long, global = true, conflicts_with = "verbose", help_heading = "Logging")]
     pub(crate) quiet: bool,
 

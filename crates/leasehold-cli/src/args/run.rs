@@ -43,8 +43,9 @@ const EXIT_CODES: &str = "  the job's  The job ran and held the lock throughout
 /// An attempt fails if the job exits with any code but 0. It also fails if the job loses the lock, reaches --max-hold,
 /// or is asked to stop by a signal or by `leasehold stop`, even if the job then exits with 0.
 ///
-/// If the job's program or the interpreter in its first line is missing or not executable, `run` uses no attempt. With
-/// -c, this covers the first word of LINE, unless that word needs expansion or LINE has a `;`, `||`, `&` or line break.
+/// If the job's program or the interpreter in its first line is missing or not executable, `run` records a failure but
+/// uses no attempt. With -c, this covers the first word of LINE, unless that word needs expansion or LINE has a `;`,
+/// `||`, `&` or line break.
 ///
 /// If `run` has waited for the lock for so long that the record of a success in its slot may have expired, it exits with
 /// 69.
@@ -78,7 +79,7 @@ const EXIT_CODES: &str = "  the job's  The job ran and held the lock throughout
     ),
     (
         "In the crontab of every machine: run the job of 02:00 on only one of them",
-        "leasehold run backup --cron '0 2 * * *' -c './dump | gzip > backup.gz'",
+        "leasehold run backup --cron '0 2 * * *' -c './dump > backup.sql'",
     ),
 ]))]
 #[command(after_long_help = section("Exit codes:", EXIT_CODES))]

@@ -110,7 +110,8 @@ pub(crate) struct Period {
 /// the server has no record of the job yet, the job first runs at the next occurrence.
 ///
 /// Wrong credentials or a missing COMMAND make `cron` exit only when it starts. If an error occurs later, `cron` logs it
-/// and tries again. While the job's program is missing, this machine leaves the attempts to the others.
+/// and tries again. While the job's program is missing, this machine leaves the attempts to the others. If none of
+/// them starts an occurrence, `cron` records it as failed.
 ///
 /// Signals:
 ///
@@ -126,7 +127,7 @@ pub(crate) struct Period {
 #[command(before_help = examples(&[
     (
         "Run the job at 02:00 in Berlin every day",
-        "leasehold cron backup '0 2 * * *' --tz Europe/Berlin -c './dump | gzip > backup.gz'",
+        "leasehold cron backup '0 2 * * *' --tz Europe/Berlin -c './dump > backup.sql'",
     ),
     (
         "Try each hourly run up to three times, five minutes apart",
@@ -236,7 +237,8 @@ pub(crate) struct Jobs {
 /// Details:
 ///
 /// The attempt belongs to the slot that has failed. Once the next occurrence or period has begun, the unchanged line
-/// runs that one instead. The job stays failed until a run succeeds, and a pause still applies.
+/// runs that one instead, and the earlier one needs `run --slot` with --force. The job stays failed until a run
+/// succeeds, and a pause still applies.
 ///
 /// Repeating this command before the attempt starts adds no other. Exits with 1 if the slot has no recorded failure, has
 /// succeeded, or is running.

@@ -172,7 +172,10 @@ pub(super) fn cells(name: &str, status: Option<&JobStatus>, grace: Duration) -> 
 /// Returns the lines that `show` prints for a job.
 pub(super) fn details(job: &JobStatus) -> Vec<String> {
     let when = |time| format!("{}, {}", timestamp(time), relative(job, time));
-    let slot = |attempt: &SlotAttempt| format!("{}, attempt {}", attempt.slot(), attempt.number());
+    let slot = |attempt: &SlotAttempt| match attempt.number() {
+        0 => format!("{}, no attempt used", attempt.slot()),
+        number => format!("{}, attempt {number}", attempt.slot()),
+    };
     let mut lines = Vec::new();
     if let Some(success) = job.last_success().map(Success::new) {
         lines.push(format!("last success by {}", success.who()));
@@ -192,6 +195,10 @@ pub(super) fn details(job: &JobStatus) -> Vec<String> {
     }
     lines.push(format!("the job is {}", states(Some(job), Duration::ZERO).join(" and ")));
     lines.extend(job.running().map(|attempt| format!("  running     {}", slot(attempt))));
+    let retried = job.last_failure().filter(|_| job.is_retry_waiting());
+    lines.extend(
+        retried.map(|failure| format!("  retry       {}, waiting to start", failure.attempt().slot())),
+    );
     let tense = if job.pause().is_some() { "" } else { "was " };
     lines.extend(job.last_pause().map(|pause| format!("  {tense}{pause}")));
     lines.extend(schedule(job).map(|schedule| format!("  schedule    {schedule}")));

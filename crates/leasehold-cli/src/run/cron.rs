@@ -16,14 +16,14 @@ use std::future::poll_fn;
 use std::os::unix::net::UnixStream;
 use std::pin::pin;
 use std::task::Poll;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
-use leasehold::{Client, Scheduler, Slot, SlotRun};
+use leasehold::{Client, Lock, Scheduler, Slot, SlotRun, SlotState};
 use nix::libc;
 use nix::unistd::{ForkResult, Pid, getpid, setsid};
 use tokio::io::AsyncReadExt as _;
 use tokio::time::{sleep, timeout};
-use tracing::{info, warn};
+use tracing::{debug, info, warn};
 
 use super::attempt::Attempt;
 use super::ipc::Status;
@@ -76,9 +76,11 @@ pub(crate) fn cron(settings: &Settings, cron: &Cron) -> ExitResult {
                 let worker = async |signals: Signals, watchdog| {
                     let signals = signals.with_relay(relay)?;
                     let client = settings.builder().connect_lazy().map_err(connect::failure)?;
-                    let scheduler = scheduler(settings, cron, &client, slot.clone(), plan.lease)?;
+                    let lock = lock(settings, cron, &client, plan.lease)?;
+                    let scheduler = lock.scheduler(slot.clone())?.max_lateness(cron.max_lateness)?;
                     let scheduler = if is_first { scheduler } else { scheduler.keep_retrying() };
-                    work(client, scheduler, &slot, &plan, keep_running, signals, watchdog).await
+                    let job = Job { lock, slot: slot.clone(), scheduler };
+                    work(client, job, &plan, keep_running, signals, watchdog).await
                 };
                 return launch(settings, &plan, &blocked, || (), worker);
             }
@@ -210,13 +212,19 @@ async fn wait_for_worker(
     }
 }
 
+/// The scheduler of a worker, and the lock and slot from which it was built.
+struct Job {
+    lock: Lock,
+    slot: Slot,
+    scheduler: Scheduler,
+}
+
 /// Waits until this instance wins an occurrence, and runs it. A failure of the job does not fail the worker.
 ///
 /// Once it has an occurrence, it fails only with [`exit::NO`], which does not end the schedule.
 async fn work(
     client: Client,
-    mut scheduler: Scheduler,
-    slot: &Slot,
+    mut job: Job,
     plan: &Plan,
     keep_running: UnixStream,
     signals: Signals,
@@ -235,15 +243,13 @@ async fn work(
             }
         }
     };
-    let Some(SlotRun { guard, slot, attempt, .. }) =
-        next_run(&client, &mut scheduler, slot, plan, shutdown).await?
-    else {
+    let Some(SlotRun { guard, slot, attempt, .. }) = next_run(&mut job, plan, shutdown).await? else {
         acquire::close(&client).await;
         return Ok(exit::OK);
     };
 
     let name = &plan.name;
-    let attempt = Attempt::new(slot, attempt, Some((scheduler, keep_running)));
+    let attempt = Attempt::new(slot, attempt, Some((job.scheduler, keep_running)));
     let run = attempt.describe(name);
     info!(lock = name, "starting {run}");
     let hold = Hold { client, guard, attempt: Some(attempt) };
@@ -263,9 +269,7 @@ async fn work(
 
 /// Like [`Scheduler::next`], but leaves the attempts to other machines while the job's program cannot start.
 async fn next_run(
-    client: &Client,
-    scheduler: &mut Scheduler,
-    slot: &Slot,
+    Job { lock, slot, scheduler }: &mut Job,
     plan: &Plan,
     shutdown: impl Future<Output = ()>,
 ) -> Result<Option<SlotRun>, Failure> {
@@ -284,28 +288,56 @@ async fn next_run(
         let Some(problem) = problem else { return Ok(run) };
         let name = &plan.name;
         warn!(target: SCHEDULE, lock = name, "this machine skips {name} for now: {}", problem.text);
-        let mut is_registered = false;
-        while plan.program.check().is_err() {
-            is_registered = is_registered || slot::register_if_unknown(client, name, slot).await;
-            if timeout(PROGRAM_POLL_INTERVAL, &mut shutdown).await.is_ok() {
-                return Ok(None);
+        let mut reported = None;
+        while let Err(problem) = plan.program.check() {
+            let report_and_sleep = async {
+                if let Err(error) = report_if_due(lock, slot, name, &problem, &mut reported).await {
+                    debug!("cannot record that {name} cannot start: {error}");
+                }
+                sleep(PROGRAM_POLL_INTERVAL).await;
+            };
+            tokio::select! {
+                () = &mut shutdown => return Ok(None),
+                () = report_and_sleep => {}
             }
         }
         info!(lock = name, "the program of {name} can start again");
     }
 }
 
-fn scheduler(
-    settings: &Settings,
-    cron: &Cron,
-    client: &Client,
-    slot: Slot,
-    lease: Duration,
-) -> Result<Scheduler, Failure> {
+/// Records `problem` as the failure of an occurrence that no machine has started. `reported` is the latest such
+/// occurrence.
+async fn report_if_due(
+    lock: &Lock,
+    slot: &Slot,
+    name: &str,
+    problem: &Failure,
+    reported: &mut Option<SystemTime>,
+) -> Result<(), leasehold::Error> {
+    let job = match lock.job_status().await? {
+        Some(job) => job,
+        None => lock.register_job(slot).await?,
+    };
+    // The machines that have the program get a head start, so that the job does not look failed while they run it.
+    let latest = slot.schedule().and_then(|own| own.latest_at(job.read_at() - PROGRAM_POLL_INTERVAL));
+    if let Some(occurrence) = latest
+        && latest != *reported
+        && job.running().is_none()
+        && job.next_occurrence().is_some_and(|due| due <= occurrence)
+    {
+        if let SlotState::Open(open) = lock.check_slot(&slot.clone().at(occurrence)).await? {
+            slot::record_unstarted(&open, name, problem).await;
+        }
+        *reported = latest;
+    }
+    Ok(())
+}
+
+fn lock(settings: &Settings, cron: &Cron, client: &Client, lease: Duration) -> Result<Lock, Failure> {
     // The job must be stopped before the lease expires, so it needs a confirmed lease when it starts.
     let mut lock = client.lock(&cron.name)?.renewed(lease)?.confirm_first();
     if let Some(label) = settings.label(&cron.hold) {
         lock = lock.label(label)?;
     }
-    Ok(lock.scheduler(slot)?.max_lateness(cron.max_lateness)?)
+    Ok(lock)
 }

@@ -119,6 +119,14 @@ impl Program {
             "give the path of a file that this user may execute".to_owned()
         } else if text.contains([' ', '=', '|', ';', '&', '>']) {
             "to run a line for the shell, write -c 'LINE'".to_owned()
+        } else if self.first_command.as_deref() == Some(&*text) {
+            // The word may be a built-in command of another shell, such as `source`, which cannot be installed.
+            if has_slash(name) {
+                "sh could not find it".to_owned()
+            } else {
+                let path = search_path();
+                format!("sh could not find it; for bash, write -- bash -c 'LINE'; PATH is {}", path.display())
+            }
         } else if has_slash(name) {
             "install it on this machine, or give its full path".to_owned()
         } else {

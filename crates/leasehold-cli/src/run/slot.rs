@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Client, ErrorKind, JobStatus, Lock, Schedule, Slot, SlotState, Start, Success};
+use leasehold::{Client, ErrorKind, JobStatus, Lock, OpenSlot, Schedule, Slot, SlotState, Start, Success};
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 
@@ -136,7 +136,7 @@ pub(super) async fn enter(
         // The attempt is left to a machine that has the program. The previous holder may have just installed it, so this
         // is checked under the lock.
         if let Err(failure) = plan.program.check() {
-            register_if_unknown(&client, name, slot).await;
+            record_unstarted(&open, name, &failure).await;
             break Err(failure);
         }
         delay = tokio::select! {
@@ -156,17 +156,12 @@ pub(super) async fn enter(
     skipped
 }
 
-/// Records the schedule of a job that has never run, so that it becomes overdue if no machine can start it. Returns
-/// whether the job has a record, which a named slot does not get.
-pub(super) async fn register_if_unknown(client: &Client, name: &str, slot: &Slot) -> bool {
-    let register = async {
-        let lock = client.lock(name)?;
-        match lock.job_status().await? {
-            Some(job) => Ok(job),
-            None => lock.register_job(slot).await,
-        }
-    };
-    register.await.inspect_err(|error| debug!("cannot record the schedule: {error}")).is_ok()
+/// Records that the job's program cannot start in this slot, which uses no attempt.
+pub(super) async fn record_unstarted(open: &OpenSlot, name: &str, failure: &Failure) {
+    let attempt = open.unstarted_attempt();
+    if let Err(error) = open.record_failure(&attempt, &failure.text, Some(failure.code.into())).await {
+        warn!(target: SCHEDULE, lock = name, "cannot record why {name} failed: {error}");
+    }
 }
 
 fn refused(run: &Run, error: leasehold::Error) -> Result<Entry, Failure> {

@@ -34,7 +34,7 @@ async fn with_the_example_of_the_help_a_host_that_skips_leaves_the_backup_alone(
     let dir = temp_dir("crontab-recipe");
     write_file(&dir.join("dump"), "#!/bin/sh\necho data\n", 0o755);
     for _host in 0..2 {
-        let script = format!("{line} && gunzip < backup.gz");
+        let script = format!("{line} && cat backup.sql");
         let output = execute(wrapper(&server, &["sh", "-c", &script]).current_dir(&dir)).await;
         assert_eq!((output.code, &*output.out), (Some(0), "data\n"), "{output:?}");
     }
@@ -109,21 +109,131 @@ async fn a_job_that_cannot_start_uses_no_attempt_and_says_what_to_type() {
 }
 
 #[tokio::test]
-async fn a_job_that_no_machine_can_start_is_recorded_so_that_it_becomes_overdue() {
+async fn a_new_line_that_cannot_start_is_failed_with_its_latest_cause() {
     let server = Server::start().await;
-    let client = client(&server).await;
-    let is_recorded = async |name| client.lock(name).unwrap().job_status().await.unwrap().is_some();
-    expect(&server, &["run", "once", YEARLY, "/nonexistent"], 127).await;
-    assert!(is_recorded("once").await);
+    let dir = temp_dir("crontab-typo");
+    write_file(&dir.join("report"), "#!/bin/sh\necho $LOCK_ATTEMPT\n", 0o644);
+    let options = ["run", "a", YEARLY, "--attempts=2", "--retry-after=1h", "--no-wait", "--chdir"];
+    let run = |line| [&options[..], &[dir.to_str().unwrap(), "-c", line]].concat();
+    for (line, code, cause) in [
+        ("./reprot", 127, "sh could not find it"),
+        ("shopt -s extglob && ./report", 127, "sh could not find it"),
+        ("./report", 126, "chmod +x"),
+    ] {
+        // Where `sh` is bash, it has the built-in command.
+        if line.starts_with("shopt")
+            && execute(&mut wrapper(&server, &["sh", "-c", "shopt"])).await.code == Some(0)
+        {
+            continue;
+        }
+        let output = expect(&server, &run(line), code).await;
+        assert!(output.err.contains(cause) && !output.err.contains("install"), "{output:?}");
+        let job = expect(&server, &["jobs", "a", "--json"], 1).await.json_lines().remove(0);
+        assert!(job["state"] == "failed" && job["schedule"].is_string() && job["lost_runs"] == 0, "{job}");
+        assert!(job["last_failure"]["exit_code"] == code, "{job}");
+        assert!(job["last_failure"]["error"].as_str().unwrap().contains(cause), "{job}");
+    }
+    write_file(&dir.join("report"), "#!/bin/sh\necho $LOCK_ATTEMPT\n", 0o755);
+    assert_eq!(expect(&server, &run("./report"), 0).await.out, "1\n");
+    expect(&server, &["jobs", "a"], 0).await;
+}
 
+#[tokio::test]
+async fn a_nightly_job_whose_script_is_removed_is_failed_and_can_be_retried() {
+    let Some((server, clock)) = Server::builder().with_clock().await else { return };
+    let night = |day: u8| humantime::parse_rfc3339(&format!("2031-05-{day}T02:05:00Z")).unwrap();
+    let script = temp_dir("crontab-removed").join("report");
+    let line = ["-q", "run", "a", "--cron=0 2 * * *", "--tz=UTC", script.to_str().unwrap()];
+    let install = || write_file(&script, "#!/bin/sh\necho $LOCK_ATTEMPT\n", 0o755);
+    install();
+    clock.set(&server, night(10)).await;
+    expect(&server, &line, 0).await;
+    std::fs::remove_file(&script).unwrap();
+    for day in [11, 12] {
+        clock.set(&server, night(day)).await;
+        expect(&server, &line, 127).await;
+        let job = expect(&server, &["jobs", "a", "--json"], 1).await.json_lines().remove(0);
+        assert!(job["state"] == "failed" && job["lost_runs"] == day - 11, "{job}");
+    }
+    let show = async || execute(&mut leasehold(&server, &["show", "a"])).await.out;
+    let shown = show().await;
+    assert!(shown.contains("cannot run") && shown.contains("no attempt used"), "{shown}");
+    assert!(!shown.contains("waiting to start"), "{shown}");
+
+    assert!(expect(&server, &["retry", "a"], 0).await.err.contains("as usual"));
+    assert!(show().await.contains("retry       2031-05-12T02:00:00Z, waiting to start"));
+    install();
+    assert_eq!(expect(&server, &line, 0).await.out, "1\n");
+    assert!(!show().await.contains("waiting to start"));
+    assert_eq!(expect(&server, &["jobs", "a", "--json"], 0).await.json_lines()[0]["lost_runs"], 1);
+}
+
+#[tokio::test]
+async fn a_host_without_the_program_keeps_the_failure_of_an_attempt() {
+    let server = Server::start().await;
+    let run = |job| ["run", "a", YEARLY, "--attempts=2", "-c", job];
+    expect(&server, &run("exit 3"), 3).await;
+    expect(&server, &run("/nonexistent"), 127).await;
+    assert_eq!(
+        expect(&server, &["jobs", "a", "--json"], 1).await.json_lines()[0]["last_failure"]["exit_code"],
+        3
+    );
+    assert_eq!(expect(&server, &run("echo $LOCK_ATTEMPT"), 0).await.out, "2\n");
+}
+
+#[tokio::test]
+async fn cron_records_an_occurrence_that_cannot_start_and_does_not_run_it_too_late() {
+    let Some((server, clock)) = Server::builder().with_clock().await else { return };
+    let time = |text| humantime::parse_rfc3339(text).unwrap();
+    let lock = client(&server).await.lock("a").unwrap();
     let script = temp_dir("crontab-unstarted").join("script");
     write_file(&script, "#!/usr/bin/env nonesuch\n", 0o755);
-    let mut cron =
-        leasehold(&server, &["cron", "loop", "@yearly", script.to_str().unwrap()]).spawn().unwrap();
-    read_until(&mut cron.stderr, "skips loop for now").await;
-    eventually("the job is recorded", TIMEOUT, async || is_recorded("loop").await).await;
+    clock.set(&server, time("2031-05-10T01:00:00Z")).await;
+    let arguments = ["cron", "a", "0 2 * * *", "--tz=UTC", script.to_str().unwrap()];
+    let mut cron = leasehold(&server, &arguments).spawn().unwrap();
+    read_until(&mut cron.stderr, "skips a for now").await;
+    eventually("the job is recorded", TIMEOUT, async || lock.job_status().await.unwrap().is_some()).await;
+    expect(&server, &["jobs", "a"], 0).await;
+
+    clock.set(&server, time("2031-05-10T14:00:00Z")).await;
+    eventually("the job is failed, and not overdue", TIMEOUT, async || {
+        lock.job_status().await.unwrap().is_some_and(|job| job.is_failed() && !job.is_overdue())
+    })
+    .await;
+    let job = lock.job_status().await.unwrap().unwrap();
+    assert!(job.last_failure().unwrap().error().unwrap().contains("nonesuch"), "{job:?}");
+    write_file(&script, "#!/bin/sh\necho ran\n", 0o755);
+    read_until(&mut cron.stderr, "a run may start at most").await;
     send(pid(&cron), Signal::TERM);
-    assert_eq!(wait_for_exit(cron).await.code, Some(0));
+    let output = wait_for_exit(cron).await;
+    assert_eq!((output.code, &*output.out), (Some(0), ""));
+}
+
+#[tokio::test]
+async fn retry_of_an_earlier_occurrence_names_force() {
+    let Some((server, clock)) = Server::builder().with_clock().await else { return };
+    for time in ["2031-05-10T02:00:00Z", "2031-05-11T02:00:00Z"] {
+        clock.set(&server, humantime::parse_rfc3339(time).unwrap()).await;
+        expect(&server, &["run", "a", "--cron=0 2 * * *", "--tz=UTC", "false"], 1).await;
+    }
+    let slot = "--slot=2031-05-10T02:00:00Z";
+    let output = expect(&server, &["retry", "a", slot], 0).await;
+    assert!(output.err.contains(&format!("{slot} --force")), "{output:?}");
+    expect(&server, &["run", "a", slot, "--force", "true"], 0).await;
+}
+
+#[tokio::test]
+async fn no_example_of_the_help_hides_a_failed_dump() {
+    let server = Server::start().await;
+    let dir = temp_dir("crontab-failed-dump");
+    write_file(&dir.join("dump"), "#!/bin/sh\nexit 3\n", 0o755);
+    for command in [&["-h"][..], &["run", "-h"], &["cron", "-h"]] {
+        let help = execute(&mut unconfigured(command)).await.out;
+        let (_, job) = help.lines().find(|line| line.contains("./dump")).unwrap().split_once(" -c ").unwrap();
+        let script = format!(r#""$LEASEHOLD" run a -c {job}"#);
+        let output = execute(wrapper(&server, &["sh", "-c", &script]).current_dir(&dir)).await;
+        assert_eq!(output.code, Some(3), "{job}: {output:?}");
+    }
 }
 
 #[tokio::test]
