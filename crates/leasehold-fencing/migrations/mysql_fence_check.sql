@@ -34,7 +34,7 @@
 CREATE /*M! OR REPLACE */ PROCEDURE /*!80029 IF NOT EXISTS */ fence_check(tokens MEDIUMTEXT CHARACTER SET utf8mb4)
 MODIFIES SQL DATA
 SQL SECURITY INVOKER
-COMMENT 'leasehold_v2'
+COMMENT 'leasehold_v3'
 BEGIN
     -- Each entry has the form <token>,<resource in hexadecimal>. The lists have a space before each entry.
     DECLARE entries, remaining, entry, token MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin DEFAULT '';

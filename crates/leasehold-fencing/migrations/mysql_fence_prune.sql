@@ -1,9 +1,10 @@
 -- Installs the procedure fence_prune(scope, age_seconds, OUT deleted). It needs MySQL 8.0.29 or MariaDB 10.6.
 --
 -- The procedure deletes the marks whose tokens are older than the age and whose names start with `<scope>:` or
--- `<scope>/`, or any names if the scope is NULL. It skips the marks that are locked. In place of the deleted marks it
--- writes floors, which keep refusing all tokens up to the newest deleted one. The age must therefore be well above the
--- longest hold. A floor is a row of fence_mark:
+-- `<scope>/`, or any names if the scope is NULL. A scope that ends in `:` or `/` is itself the start of the names.
+-- The procedure skips the marks that are locked. In place of the deleted marks it writes floors, which keep refusing
+-- all tokens up to the newest deleted one. The age must be well above the longest hold plus the longest wait for a
+-- mark, because fence_check reads the floors before it waits. A floor is a row of fence_mark:
 --   '#floor:<prefix>'   applies to the resources that start with <prefix>, which may be empty.
 --   ''                  is the highest floor. It applies to all resources if there is no row '#floor:'.
 --
@@ -16,10 +17,11 @@ CREATE /*M! OR REPLACE */ PROCEDURE /*!80029 IF NOT EXISTS */ fence_prune(
     scope VARCHAR(1024) CHARACTER SET utf8mb4, age_seconds BIGINT, OUT deleted BIGINT)
 MODIFIES SQL DATA
 SQL SECURITY INVOKER
-COMMENT 'leasehold_v2'
+COMMENT 'leasehold_v3'
 BEGIN
     DECLARE cutoff DECIMAL(30) DEFAULT (UNIX_TIMESTAMP() - CAST(age_seconds AS DECIMAL(20))) * 1000000;
-    DECLARE prefix, last_resource VARBINARY(4100) DEFAULT COALESCE(CONCAT(scope, ':'), '');
+    DECLARE prefix, last_resource VARBINARY(4100)
+        DEFAULT COALESCE(IF(RIGHT(CAST(scope AS BINARY), 1) IN (':', '/'), scope, CONCAT(scope, ':')), '');
     DECLARE mark_seq, new_floor, highest_floor BIGINT;
     DECLARE is_batch_done BOOLEAN;
     -- The byte FF does not occur in UTF-8, so it ends the range of the names with the prefix.
@@ -74,7 +76,7 @@ BEGIN
         END;
         COMMIT AND NO CHAIN NO RELEASE;
 
-        IF new_floor = 0 AND RIGHT(prefix, 1) = ':' THEN
+        IF new_floor = 0 AND prefix = CONCAT(scope, ':') THEN
             SET prefix = CONCAT(scope, '/'), last_resource = prefix;
         ELSEIF new_floor = 0 THEN
             LEAVE batches;

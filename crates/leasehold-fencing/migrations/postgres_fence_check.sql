@@ -35,15 +35,15 @@
 --   undoes SET ROLE. To end other sessions, it needs pg_read_all_stats and pg_signal_backend.
 --
 -- This file is one statement. Running it again replaces the functions and keeps their grants, unless a later version is
--- installed. That undoes changes made with ALTER FUNCTION. Only their owner can replace them; other roles get a warning
--- if they are outdated.
+-- installed. That undoes changes made with ALTER FUNCTION. Only their owner can replace them. Other roles get a warning
+-- if the functions are outdated, and an error if they need a repair, as they do after their schema has been renamed.
 DO $install$
 DECLARE
     -- The installer at the end of this file replaces @schema@, so the caller's search_path does not matter.
     functions CONSTANT text := $functions$
 
 CREATE OR REPLACE FUNCTION @schema@.fence_check(tokens text) RETURNS void LANGUAGE plpgsql AS $body$
-<<leasehold_v2>>
+<<leasehold_v3>>
 DECLARE
     sorted CONSTANT text[] := @schema@.fence_split(tokens);
     token record;
@@ -260,8 +260,10 @@ BEGIN
         END IF;
         RAISE lock_not_available;
     EXCEPTION WHEN lock_not_available THEN
+        -- The pause lets that claim queue again. It is no longer than this wait, because a short wait is usually for
+        -- another transaction of the same hold.
         IF NOT is_claim THEN
-            PERFORM pg_sleep(0.25); -- Lets that claim queue again.
+            PERFORM pg_sleep(LEAST(extract(epoch FROM clock_timestamp() - checked_at), 0.25));
         END IF;
     END;
 END
@@ -303,7 +305,10 @@ DECLARE
     user_role CONSTANT text := current_setting('role');
     was_ended boolean;
 BEGIN
-    IF setting = 'off' OR setting::interval <= '0' THEN
+    -- Every role may call this function, but only one that can claim may end a session.
+    IF NOT has_column_privilege('@schema@.fence_mark'::regclass, 'seq', 'UPDATE') THEN
+        RETURN false;
+    ELSIF setting = 'off' OR setting::interval <= '0' THEN
         RETURN false;
     END IF;
     -- The server compares the caller's current role with the other session's login.
@@ -328,12 +333,15 @@ END
 $body$;
 
 -- Deletes the marks whose tokens are older than `age` and whose names start with `<scope>:` or `<scope>/`, or any names
--- if `scope` is NULL. Skips the marks that are locked, and returns the number of deleted ones. The floors that it writes
--- keep refusing all tokens up to the newest deleted one, so `age` must be well above the longest time for which a lock
--- is held.
+-- if `scope` is NULL. A scope that ends in `:` or `/` is itself the start of the names. Skips the marks that are locked,
+-- and returns the number of deleted ones. The floors that it writes keep refusing all tokens up to the newest deleted
+-- one, so `age` must be well above the longest time for which a lock is held.
 CREATE OR REPLACE FUNCTION @schema@.fence_prune(scope text, age interval) RETURNS bigint LANGUAGE plpgsql AS $body$
 DECLARE
-    prefixes CONSTANT text[] := CASE WHEN scope IS NULL THEN ARRAY[''] ELSE ARRAY[scope || ':', scope || '/'] END;
+    prefixes CONSTANT text[] := CASE
+        WHEN scope IS NULL THEN ARRAY['']
+        WHEN right(scope, 1) IN (':', '/') THEN ARRAY[scope]
+        ELSE ARRAY[scope || ':', scope || '/'] END;
     cutoff CONSTANT numeric := extract(epoch FROM clock_timestamp() - age) * 1000000;
     no_holder CONSTANT bytea := decode(repeat('00', 16), 'hex');
     prefix text;
@@ -375,7 +383,7 @@ END
 $body$;
 
 -- Whoever may call fence_check must be able to call its helpers, whatever the default privileges are. They run with the
--- caller's privileges, so this allows nothing that the caller could not do in plain SQL.
+-- caller's privileges, and the one that ends sessions does nothing unless the caller may update the marks.
 GRANT EXECUTE ON FUNCTION
     @schema@.fence_try_lock, @schema@.fence_floor_above, @schema@.fence_lock_key, @schema@.fence_try_claim_lock,
     @schema@.fence_split, @schema@.fence_parse, @schema@.fence_wait, @schema@.fence_sessions,
@@ -390,6 +398,8 @@ $functions$;
     installed_body text;
     installed_version int;
     template text;
+    script text;
+    needs_repair boolean;
 BEGIN
     -- Without this lock, an earlier version could replace a later one that is being installed.
     PERFORM pg_advisory_xact_lock(hashtextextended('', marks::oid::bigint));
@@ -407,11 +417,25 @@ BEGIN
     template := replace(functions, '%', '%%');
     template := replace(template, '''@schema@.fence_mark''', '%2$L');
     template := replace(template, '@schema@', '%1$s');
+    script := format(template, marks_schema, marks_schema || '.fence_mark');
     BEGIN
-        EXECUTE format(template, marks_schema, marks_schema || '.fence_mark');
+        EXECUTE script;
     EXCEPTION WHEN insufficient_privilege THEN
         IF installed_version IS NULL THEN
             RAISE;
+        ELSIF installed_version < version THEN
+            -- Every version names its schema, and stops working if that is renamed.
+            needs_repair := strpos(installed_body, ' ' || marks_schema || '.fence_') = 0;
+        ELSE
+            -- Every second part of the script is the body of a function.
+            needs_repair := EXISTS (
+                SELECT body FROM unnest(string_to_array(script, '$body$')) WITH ORDINALITY AS parts (body, place)
+                WHERE place % 2 = 0
+                EXCEPT SELECT prosrc FROM pg_proc WHERE pronamespace = marks_schema::regnamespace);
+        END IF;
+        IF needs_repair THEN
+            RAISE 'fence_check or a related function is missing, was changed or names another schema, and was not '
+                'repaired (%); run this migration as its owner', SQLERRM USING ERRCODE = 'insufficient_privilege';
         ELSIF installed_version < version THEN
             RAISE WARNING 'fence_check was not upgraded (%); run this migration as its owner', SQLERRM;
         END IF;

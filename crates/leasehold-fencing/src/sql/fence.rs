@@ -73,11 +73,12 @@ const MAX_NAME_BYTES: usize = 1024;
 ///
 /// # Waiting for a claim
 ///
-/// Transactions that begin while a claim is waiting queue behind it, and then fail with `Stale`.
+/// Transactions that begin while a claim is waiting normally queue behind it, and then fail with `Stale`. Some can
+/// overtake the claim. That is safe, because the claim then waits for them too, and the new holder reads their writes.
 ///
 /// | Database | Mechanism |
 /// |---|---|
-/// | PostgreSQL | A shared row lock overtakes a waiting update, so each transaction also takes a shared advisory lock, and a claim the exclusive one. The key is `hashtextextended(resource, <the table's OID>)`, which needs PostgreSQL 11. |
+/// | PostgreSQL | A shared row lock overtakes a waiting update, so each transaction also takes a shared advisory lock, and a claim the exclusive one. The key is `hashtextextended(resource, <the table's OID>)`, which needs PostgreSQL 11. A transaction can overtake the claim between two of its attempts. |
 /// | MySQL, MariaDB | The server grants row locks in order. A transaction that is still queued when an attempt of the claim ends does overtake it. |
 /// | SQLite | Writers poll for the write lock. A claim therefore locks a temporary file, `<database>-claim-<hash>`, and transactions for that resource wait for it, at most 5 s. They then continue, and can overtake the claim. |
 ///

@@ -15,10 +15,10 @@ impl<DB: Dialect> SqlFence<DB> {
     /// Every service can call this at every start. Concurrent calls succeed, and once the table exists, the
     /// call needs no right to create anything and waits for no transaction.
     ///
-    /// If the database refuses to install `fence_check`, this logs a warning and succeeds. If your service depends on
-    /// the function, call [`migrate_strict`](Self::migrate_strict) instead.
+    /// If the database refuses to install or repair a routine, this logs a warning and succeeds. If your service depends
+    /// on the routines, call [`migrate_strict`](Self::migrate_strict) instead.
     ///
-    /// It also logs a warning if it cannot replace the `fence_check` of an earlier release, which keeps working. That
+    /// It also logs a warning if it cannot replace the routines of an earlier release, which keep working. That
     /// happens if the role lacks the right, and always in MySQL, which cannot replace a procedure while it is in use.
     ///
     /// # Errors
@@ -42,8 +42,8 @@ impl<DB: Dialect> SqlFence<DB> {
             Err(Error::Database(error)) => {
                 tracing::warn!(
                     %error,
-                    "cannot install fence_check, which SqlFence::check and calls from SQL need; run the migration \
-                     with a role that may create it, and let this role execute it"
+                    "cannot install fence_check or fence_prune, which SqlFence::check and calls from SQL need; run \
+                     the migration with a role that may create or replace them, and let this role execute fence_check"
                 );
                 Ok(())
             }
@@ -58,11 +58,12 @@ impl<DB: Dialect> SqlFence<DB> {
         self.context.table.qualify(DB::MIGRATION)
     }
 
-    /// Like [`migrate`](Self::migrate), but also fails if `fence_check` is missing and cannot be installed.
+    /// Like [`migrate`](Self::migrate), but also fails if a routine is missing or damaged, and cannot be installed.
     ///
     /// # Errors
     ///
-    /// Returns the database's error. In MySQL and MariaDB, a procedure that the user may not execute counts as missing.
+    /// Returns the database's error. In MySQL and MariaDB, `fence_check` counts as missing if the user may not execute
+    /// it. A user without `CREATE ROUTINE` gets no error for a missing `fence_prune`, which may only be hidden from it.
     ///
     /// # Examples
     ///
@@ -109,7 +110,7 @@ async fn create_table<DB: Dialect>(connection: &mut DB::Connection, table: &Mark
     }
 }
 
-/// Fails only if `fence_check` is missing afterwards, so that an upgrade of this crate cannot keep a service from
+/// Does not fail for outdated routines that still work, so that an upgrade of this crate cannot keep a service from
 /// starting.
 async fn install_routines<DB: Dialect>(
     connection: &mut DB::Connection,
@@ -121,14 +122,15 @@ async fn install_routines<DB: Dialect>(
     // This also fails if another session installs them meanwhile, so their state afterwards decides.
     let installed = DB::install_routines(connection, table).await;
     match DB::routines(connection, table).await? {
-        Routines::Missing => return installed,
+        Routines::Current => {}
+        Routines::Incomplete if installed.as_ref().is_err_and(DB::may_hide_routines) => {}
+        Routines::Missing | Routines::Incomplete => return installed,
         Routines::Outdated => tracing::warn!(
             error = installed.err().map(tracing::field::display),
-            "fence_check is outdated, and migrate cannot replace it; it still works, but lacks later fixes. Run the \
-             migration as its owner. In MySQL, first drop the procedure, and afterwards grant EXECUTE on it again"
+            "fence_check is outdated, or fence_prune is, and migrate cannot replace them; they still work, but lack \
+             later fixes. Run the migration as their owner. In MySQL, first drop both procedures, and afterwards grant \
+             EXECUTE on them again"
         ),
-        // In MySQL and MariaDB, a user who may not prune cannot see `fence_prune`.
-        Routines::Incomplete | Routines::Current => {}
     }
     Ok(())
 }

@@ -33,6 +33,10 @@ impl<DB: Dialect> SqlFence<DB> {
     /// `claim_or_repair` gets a valid holder past the floor. The floor does not reject plain
     /// tokens (below 10^15), so do not mix both kinds for one lock.
     ///
+    /// `age` must also exceed the longest hold plus the longest wait for a mark, which in MySQL is
+    /// `innodb_lock_wait_timeout` for each token. Otherwise a waiting claim can miss a newer mark that is written and
+    /// pruned meanwhile, and accept a stale token.
+    ///
     /// If some services run an older release of this crate, read the upgrade steps in the changelog before you prune.
     ///
     /// It works in transactions of 500 marks, and needs MySQL 8.0 or MariaDB 10.6 on those databases.

@@ -2,14 +2,14 @@
 
 /// The version that the files in `migrations` state in their label, `leasehold_v<number>`.
 #[cfg(any(feature = "postgres", feature = "mysql"))]
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
 
 /// What a database has installed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Routines {
     /// The caller cannot use `fence_check`.
     Missing,
-    /// `fence_check` is from an earlier release, and still works.
+    /// A routine is from an earlier release, and still works.
     Outdated,
     /// `fence_check` has the current version, but a routine is missing or was changed.
     Incomplete,

@@ -71,6 +71,11 @@ pub trait Statements: Driver {
         async { Ok(()) }
     }
 
+    /// Returns whether a user who gets this error from `install_routines` may be unable to see an installed routine.
+    fn may_hide_routines(_: &Error) -> bool {
+        false
+    }
+
     /// Logs a warning if another role could resolve the unqualified table name to another table.
     fn warn_if_table_is_ambiguous(_: &mut Self::Connection) -> impl Future<Output = ()> + Send {
         async {}

@@ -10,7 +10,7 @@ use leasehold_fencing::{FenceError, MySqlFence, PgFence, SqlFence, Token};
 use leasehold_testkit::eventually;
 use sqlx::mysql::{MySqlDatabaseError, MySqlPoolOptions};
 use sqlx::postgres::{PgDatabaseError, PgPoolOptions};
-use sqlx::{AssertSqlSafe, Error, PgConnection, PgPool, query_scalar, raw_sql};
+use sqlx::{AssertSqlSafe, Error, PgConnection, PgPool, query, query_as, query_scalar, raw_sql};
 use tokio::time::{sleep, timeout};
 
 use crate::support::databases;
@@ -263,35 +263,113 @@ async fn waiting_call_gives_way_to_a_newer_one() {
     newer.await.unwrap();
 }
 
-/// The stale transactions outlast each attempt of the claim.
+/// An open transaction outlasts several attempts of the claim, and other stale transactions may overtake the claim
+/// between two attempts.
 #[tokio::test]
-async fn long_stale_transactions_do_not_overtake_a_claim_between_its_attempts() {
+async fn claim_reads_the_writes_of_all_stale_transactions_that_overtake_it() {
     let Some((pool, _database)) = databases::postgres().await else { return };
+    raw_sql("CREATE TABLE writes (resource text)").execute(&pool).await.unwrap();
     let cases = CLAIMANTS.map(async |claimant| {
         let old = token(&unique_name("orders/"), 7, 1);
         let fence = PgFence::new("orders");
-        let open = fence.begin(&pool, &old).await.unwrap();
-        let later = async {
-            let is_waiting = async || {
-                let try_lock = "SELECT pg_try_advisory_xact_lock_shared(hashtextextended($1, 'fence_mark'::regclass::oid::bigint))";
-                !query_scalar::<_, bool>(try_lock).bind(old.resource()).fetch_one(&pool).await.unwrap()
-            };
-            eventually("the claim waits", TIMEOUT, is_waiting).await;
-            let commit = async {
-                sleep(Duration::from_millis(2200)).await;
-                open.commit().await.unwrap();
-            };
-            let begin = async { fence.begin(&pool, &old).await.map(drop) };
-            tokio::join!(begin, Claimant::Function.claim(&pool, &old), commit)
+        let write = || query("INSERT INTO writes SELECT $1 FROM pg_sleep(0.05)").bind(old.resource());
+        let count =
+            || query_scalar::<_, i64>("SELECT count(*) FROM writes WHERE resource = $1").bind(old.resource());
+        let write_once = async |writer: Claimant| -> Result<(), FenceError<Error>> {
+            match writer {
+                Claimant::Fence => {
+                    let mut tx = fence.begin(&pool, &old).await?;
+                    write().execute(&mut *tx).await.unwrap();
+                    tx.commit().await.unwrap();
+                }
+                Claimant::Function => {
+                    let mut tx = pool.begin().await.unwrap();
+                    tx.fence_check(&old).await?;
+                    write().execute(&mut *tx).await.unwrap();
+                    tx.commit().await.unwrap();
+                }
+            }
+            Ok(())
         };
-        let newer = token(old.resource(), 8, 2);
-        let ((begin, check, ()), claim) = tokio::join!(later, claimant.claim(&pool, &newer));
-        claim.unwrap();
-        for outcome in [begin, check] {
-            assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{claimant:?}: {outcome:?}");
-        }
+        let writers = CLAIMANTS.map(async |writer| {
+            loop {
+                match write_once(writer).await {
+                    Err(FenceError::Stale { .. }) => return,
+                    // `begin` waits behind a claim for only 5 s.
+                    Err(FenceError::Store(error)) if sqlstate(&error) == "55P03" => {}
+                    result => result.unwrap(),
+                }
+            }
+        });
+        let mut open = fence.begin(&pool, &old).await.unwrap();
+        let long_write = async {
+            raw_sql("SELECT pg_sleep(2.2)").execute(&mut *open).await.unwrap();
+            write().execute(&mut *open).await.unwrap();
+            open.commit().await.unwrap();
+        };
+        let claim_and_read = async {
+            claimant.claim(&pool, &token(old.resource(), 8, 2)).await.unwrap();
+            count().fetch_one(&pool).await.unwrap()
+        };
+        let (read, (), _) = tokio::join!(claim_and_read, long_write, join_all(writers));
+        assert_eq!(read, count().fetch_one(&pool).await.unwrap(), "{claimant:?}");
     });
     join_all(cases).await;
+}
+
+/// The transactions of a new hold briefly block each other, which looks the same as a claim between two attempts.
+#[tokio::test]
+async fn concurrent_transactions_of_a_new_hold_pause_no_longer_than_they_have_waited() {
+    let Some((admin, _database)) = databases::postgres().await else { return };
+    let record_pauses = "CREATE TABLE pauses (pause float8, waited float8); \
+        CREATE FUNCTION public.pg_sleep(seconds float8) RETURNS void LANGUAGE sql AS \
+        'INSERT INTO pauses VALUES (seconds, extract(epoch FROM clock_timestamp() - statement_timestamp())); \
+         SELECT pg_catalog.pg_sleep(seconds)'";
+    raw_sql(record_pauses).execute(&admin).await.unwrap();
+    let pool = pool_with(&admin, &[("search_path", "public,pg_catalog")]).await;
+    let pauses = || query_as::<_, (f64, f64)>("SELECT pause, waited FROM pauses");
+    let run_a_hold = async || {
+        let ours = token(&unique_name("orders/"), 7, 1);
+        let transaction = async |_| {
+            let mut tx = pool.begin().await.unwrap();
+            tx.fence_check(&ours).await.unwrap();
+            sleep(Duration::from_millis(5)).await;
+            tx.commit().await.unwrap();
+        };
+        join_all((0..4).map(transaction)).await;
+        pauses().fetch_all(&pool).await.unwrap().len() >= 3
+    };
+    eventually("transactions pause", TIMEOUT, run_a_hold).await;
+    for (pause, waited) in pauses().fetch_all(&pool).await.unwrap() {
+        assert!(pause <= waited, "a pause of {pause} s after {waited} s");
+    }
+}
+
+/// The login switches to the role of a guest, as PostgREST does.
+#[tokio::test]
+async fn helper_function_ends_a_session_only_for_a_role_that_may_update_the_marks() {
+    let Some((admin, _database)) = databases::postgres().await else { return };
+    let setup = "CREATE ROLE {role}_guest; ALTER ROLE {role} NOINHERIT; GRANT {role}_guest TO {role}";
+    let login = databases::connect_as_new_role(&admin, setup).await;
+    let role = format!("{}_guest", login.connect_options().get_username());
+    let guest = pool_with(&login, &[("role", &*role)]).await;
+    let mut idle = login.acquire().await.unwrap();
+    let pid: i32 = query_scalar("SELECT pg_backend_pid()").fetch_one(&mut *idle).await.unwrap();
+    let is_idle = async || {
+        let select =
+            "SELECT wait_event_type IS NOT DISTINCT FROM 'Client' FROM pg_stat_activity WHERE pid = $1";
+        query_scalar::<_, bool>(select).bind(pid).fetch_one(&admin).await.unwrap()
+    };
+    eventually("the session waits for its client", TIMEOUT, is_idle).await;
+    for (privilege, may_end) in [
+        ("USAGE ON SCHEMA public", false),
+        ("SELECT ON fence_mark", false),
+        ("UPDATE (seq, holder) ON fence_mark", true),
+    ] {
+        raw_sql(AssertSqlSafe(format!("GRANT {privilege} TO {role}"))).execute(&admin).await.unwrap();
+        let end = query_scalar::<_, bool>("SELECT fence_end_if_frozen($1, now() + '1 h')").bind(pid);
+        assert_eq!(end.fetch_one(&guest).await.unwrap(), may_end, "{privilege}");
+    }
 }
 
 #[tokio::test]

@@ -195,6 +195,22 @@ async fn fence_prune_leaves_the_same_rows_as_the_fence() {
 }
 
 #[tokio::test]
+async fn fence_prune_accepts_a_scope_that_ends_in_a_separator() {
+    on_each_server!(|pool| {
+        let names = ["orders:1", "orders::2", "orders/1", "orders", "orders2:1"];
+        for name in names {
+            assert!(accepts(&pool, &token(name, PRUNED, 1)).await);
+        }
+        for (scope, deleted, pruned) in [("orders:", 2, 2), ("orders/", 1, 3)] {
+            assert_eq!(prune_in_sql(&pool, Some(scope), 30).await, deleted, "{scope}");
+            for (place, name) in names.into_iter().enumerate() {
+                assert_eq!(accepts(&pool, &token(name, PRUNED, 1)).await, place >= pruned, "{scope} {name}");
+            }
+        }
+    });
+}
+
+#[tokio::test]
 async fn fence_prune_skips_a_locked_mark() {
     on_each_server!(|pool| {
         let fence = SqlFence::new("orders");

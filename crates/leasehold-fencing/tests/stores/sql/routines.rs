@@ -6,11 +6,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use leasehold_fencing::{Dialect, FenceError, MySqlFence, PgFence, SqlFence};
 use leasehold_testkit::eventually;
-use sqlx::{AssertSqlSafe, Executor, MySqlPool, Pool, query_scalar, raw_sql};
+use sqlx::{AssertSqlSafe, Executor, MySqlPool, PgPool, Pool, query_scalar, raw_sql};
 
 use crate::support::databases;
 use crate::support::fence_check::{FenceCheck as _, on_each_server};
-use crate::support::released_routines::{RELEASES, ReleasedRoutines as _, V0_5};
+use crate::support::released_routines::{RELEASES, ReleasedRoutines as _};
 use crate::support::tokens::{token, unique_name};
 use crate::support::warnings::Warnings;
 
@@ -20,7 +20,8 @@ const MYSQL_CHECK: &str = include_str!("../../../migrations/mysql_fence_check.sq
 const MYSQL_PRUNE: &str = include_str!("../../../migrations/mysql_fence_prune.sql");
 
 /// The digest of the routines' files in each version from 2 on. A version that has been released must keep its digest.
-const DIGESTS: [(u32, &str); 1] = [(2, "af9ef95aabd666771ad5c5f47dbcf4d2538bc57e")];
+const DIGESTS: [(u32, &str); 2] =
+    [(2, "af9ef95aabd666771ad5c5f47dbcf4d2538bc57e"), (3, "a0a14db61801db7f74895243df4000cbfc9707ad")];
 
 #[test]
 fn changed_routine_has_a_new_version() {
@@ -47,7 +48,7 @@ async fn both_postgres_files_run_as_one_migration() {
     fence.check(&mut pool.begin().await.unwrap(), &token("orders/1", 7, 1)).await.unwrap();
 }
 
-/// `service` may only call the routine of 0.5.0. Returns whether `admin` could upgrade it.
+/// `service` may only call the `fence_check` of an earlier release. Returns whether `admin` could upgrade it.
 async fn upgrade<DB: Dialect>(admin: &Pool<DB>, service: &Pool<DB>) -> bool {
     let fence = SqlFence::<DB>::new("orders");
     let warns_of_outdated = async |pool| {
@@ -64,33 +65,116 @@ async fn upgrade<DB: Dialect>(admin: &Pool<DB>, service: &Pool<DB>) -> bool {
 
 #[tokio::test]
 async fn upgrade_keeps_the_grants_in_postgres() {
-    let Some((admin, _database)) = databases::postgres().await else { return };
-    raw_sql("ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
-        .execute(&admin)
-        .await
-        .unwrap();
-    admin.install_routines_of(&V0_5).await;
-    let setup = "GRANT SELECT, INSERT, UPDATE ON fence_mark TO {role}; GRANT EXECUTE ON FUNCTION fence_check TO {role}";
-    assert!(upgrade(&admin, &databases::connect_as_new_role(&admin, setup).await).await);
-    let is_public = "SELECT has_function_privilege('public', 'fence_check(text)', 'EXECUTE')";
-    assert!(!query_scalar::<_, bool>(is_public).fetch_one(&admin).await.unwrap());
+    for release in RELEASES {
+        let Some((admin, _database)) = databases::postgres().await else { return };
+        raw_sql("ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
+            .execute(&admin)
+            .await
+            .unwrap();
+        admin.install_routines_of(release).await;
+        let setup = "GRANT SELECT, INSERT, UPDATE ON fence_mark TO {role}; GRANT EXECUTE ON FUNCTION fence_check TO {role}";
+        assert!(upgrade(&admin, &databases::connect_as_new_role(&admin, setup).await).await);
+        let is_public = "SELECT has_function_privilege('public', 'fence_check(text)', 'EXECUTE')";
+        assert!(!query_scalar::<_, bool>(is_public).fetch_one(&admin).await.unwrap());
+    }
+}
+
+/// Connects as a new user who may call `fence_check`, after running `setup` with `{user}` replaced by its name.
+async fn connect_as_service(admin: &MySqlPool, setup: &str) -> MySqlPool {
+    let user = unique_name("user").replace('-', "_");
+    let setup = format!(
+        "CREATE USER {user}@localhost; GRANT SELECT, INSERT, UPDATE ON fence_mark TO {user}@localhost; \
+         GRANT EXECUTE ON PROCEDURE fence_check TO {user}@localhost; {}",
+        setup.replace("{user}", &user)
+    );
+    raw_sql(AssertSqlSafe(setup)).execute(admin).await.unwrap();
+    MySqlPool::connect_with((*admin.connect_options()).clone().username(&user)).await.unwrap()
+}
+
+async fn is_mariadb(pool: &MySqlPool) -> bool {
+    query_scalar::<_, String>("SELECT VERSION()").fetch_one(pool).await.unwrap().contains("MariaDB")
 }
 
 #[tokio::test]
 async fn upgrade_keeps_the_grants_in_mariadb_and_is_left_to_the_user_in_mysql() {
+    for release in RELEASES {
+        for (admin, _database) in databases::mariadb_and_mysql().await {
+            admin.install_routines_of(release).await;
+            let service = connect_as_service(&admin, "DO 1").await;
+            assert_eq!(upgrade(&admin, &service).await, is_mariadb(&admin).await);
+            raw_sql("CALL fence_prune('orders', 0, @deleted)").execute(&admin).await.unwrap();
+        }
+    }
+}
+
+#[tokio::test]
+async fn outdated_fence_prune_is_replaced_in_mariadb_and_reported_in_mysql() {
+    for (pool, _database) in databases::mariadb_and_mysql().await {
+        pool.install_routines_of(&RELEASES[1]).await;
+        raw_sql("DROP PROCEDURE fence_check").execute(&pool).await.unwrap();
+        let warnings = Warnings::capture();
+        MySqlFence::new("orders").migrate_strict(&pool).await.unwrap();
+        assert_eq!(warnings.containing("outdated").is_empty(), is_mariadb(&pool).await);
+    }
+}
+
+/// Returns whether `migrate_strict` fails, after checking that `migrate` then warns.
+async fn migration_fails<DB: Dialect>(fence: &SqlFence<DB>, pool: &Pool<DB>) -> bool {
+    let warnings = Warnings::capture();
+    fence.migrate(pool).await.unwrap();
+    let fails = fence.migrate_strict(pool).await.is_err();
+    assert_eq!(warnings.containing("cannot install").len(), usize::from(fails));
+    fails
+}
+
+#[tokio::test]
+async fn migration_that_may_not_repair_the_functions_says_so_in_postgres() {
+    let rename = ("ALTER SCHEMA my_shop RENAME TO shop", "shop");
+    let current = [
+        rename,
+        ("DROP FUNCTION my_shop.fence_prune", "my_shop"),
+        (
+            "CREATE OR REPLACE FUNCTION my_shop.fence_split(tokens text) RETURNS text[] LANGUAGE sql AS 'SELECT NULL::text[]'",
+            "my_shop",
+        ),
+    ];
+    let released = RELEASES.iter().map(|release| (Some(release), rename));
+    for (release, (damage, schema)) in current.map(|case| (None, case)).into_iter().chain(released) {
+        let Some((admin, _database)) = databases::postgres().await else { return };
+        raw_sql("ALTER SCHEMA public RENAME TO my_shop").execute(&admin).await.unwrap();
+        let options = (*admin.connect_options()).clone().options([("search_path", "my_shop,shop")]);
+        let owner = PgPool::connect_with(options).await.unwrap();
+        raw_sql(POSTGRES_FUNCTIONS).execute(&owner).await.unwrap();
+        if let Some(release) = release {
+            owner.install_routines_of(release).await;
+        }
+        let grant = "GRANT SELECT, INSERT, UPDATE ON fence_mark TO {role}";
+        let service = databases::connect_as_new_role(&owner, grant).await;
+        raw_sql(POSTGRES_FUNCTIONS).execute(&service).await.unwrap();
+        assert!(!migration_fails(&PgFence::new("orders").schema("my_shop"), &service).await);
+
+        raw_sql(damage).execute(&owner).await.unwrap();
+        let error = raw_sql(POSTGRES_FUNCTIONS).execute(&service).await.unwrap_err();
+        assert!(error.to_string().contains("run this migration as its owner"), "{damage}: {error}");
+        let fence = PgFence::new("orders").schema(schema);
+        assert!(migration_fails(&fence, &service).await, "{damage}");
+
+        fence.migrate_strict(&owner).await.unwrap();
+        assert!(!migration_fails(&fence, &service).await, "{damage}");
+        fence.check(&mut service.begin().await.unwrap(), &token("orders/1", 7, 1)).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn migration_reports_a_missing_fence_prune_but_not_a_hidden_one_in_mysql() {
     for (admin, _database) in databases::mariadb_and_mysql().await {
-        admin.install_routines_of(&V0_5).await;
-        let user = unique_name("user").replace('-', "_");
-        let setup = format!(
-            "CREATE USER {user}@localhost; GRANT SELECT, INSERT, UPDATE ON fence_mark TO {user}@localhost; \
-             GRANT EXECUTE ON PROCEDURE fence_check TO {user}@localhost"
-        );
-        raw_sql(AssertSqlSafe(setup)).execute(&admin).await.unwrap();
-        let service =
-            MySqlPool::connect_with((*admin.connect_options()).clone().username(&user)).await.unwrap();
-        let version: String = query_scalar("SELECT VERSION()").fetch_one(&admin).await.unwrap();
-        assert_eq!(upgrade(&admin, &service).await, version.contains("MariaDB"));
-        raw_sql("CALL fence_prune('orders', 0, @deleted)").execute(&admin).await.unwrap();
+        let fence = MySqlFence::new("orders");
+        assert!(!migration_fails(&fence, &connect_as_service(&admin, "DO 1").await).await);
+
+        // MariaDB also requires ALTER ROUTINE, because the migration replaces `fence_check`.
+        let setup = "DROP PROCEDURE fence_prune; GRANT CREATE ROUTINE ON * TO {user}@localhost";
+        let creator = connect_as_service(&admin, setup).await;
+        assert_eq!(migration_fails(&fence, &creator).await, is_mariadb(&admin).await);
     }
 }
 

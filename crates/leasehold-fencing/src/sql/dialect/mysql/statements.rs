@@ -42,6 +42,7 @@ const ASSERT_OPEN: &str = "RELEASE SAVEPOINT leasehold_guard";
 /// How often a claim reads the mark and writes it before it leaves the verdict to the caller.
 const MAX_CLAIM_ROUNDS: u32 = 16;
 
+const DATABASE_ACCESS_DENIED: u16 = 1044;
 const LOCK_WAIT_TIMEOUT: u16 = 1205;
 const SAVEPOINT_NOT_FOUND: u16 = 1305;
 
@@ -123,9 +124,12 @@ impl Statements for MySql {
             rows.first().map(|row| row.try_get_unchecked(0)).transpose()
         };
         let Some(check) = comment_of("fence_check").await? else { return Ok(Routines::Missing) };
-        let is_complete = comment_of("fence_prune").await?.as_ref() == Some(&check);
-        // A procedure without our label must not be replaced.
-        Ok(Routines::from_label(&check, is_complete).unwrap_or(Routines::Current))
+        let prune = comment_of("fence_prune").await?;
+        Ok(match Routines::from_label(&check, prune.as_ref() == Some(&check)) {
+            Some(Routines::Incomplete) if prune.is_some() => Routines::Outdated,
+            // A procedure without our label must not be replaced.
+            state => state.unwrap_or(Routines::Current),
+        })
     }
 
     async fn install_routines(connection: &mut MySqlConnection, table: &MarkTable) -> Result<(), Error> {
@@ -133,6 +137,11 @@ impl Statements for MySql {
             raw_sql(AssertSqlSafe(create)).execute(&mut *connection).await?;
         }
         Ok(())
+    }
+
+    /// A user without `CREATE ROUTINE` sees only the procedures on which it has a privilege.
+    fn may_hide_routines(error: &Error) -> bool {
+        error_number(error) == Some(DATABASE_ACCESS_DENIED)
     }
 
     /// A claim is an `UPDATE`, or an `INSERT` if there is no row. `ON DUPLICATE KEY UPDATE` takes no `WHERE`

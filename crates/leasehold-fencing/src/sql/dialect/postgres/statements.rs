@@ -118,8 +118,13 @@ impl Statements for Postgres {
         let definitions = migration::POSTGRES_FUNCTIONS.split("AS $body$").skip(1);
         let mut expected_bodies = definitions.filter_map(|rest| rest.split("$body$").next());
         let is_complete = expected_bodies.all(|body| bodies.contains(&body));
-        // If the function is not ours, the installation fails with an error that says so.
-        Ok(check.and_then(|body| Routines::from_label(body, is_complete)).unwrap_or(Routines::Missing))
+        let Some(check) = check else { return Ok(Routines::Missing) };
+        Ok(match Routines::from_label(check, is_complete) {
+            // Every version names its schema, and stops working if that is renamed.
+            Some(Routines::Outdated) if !check.contains(" @schema@.fence_") => Routines::Missing,
+            // If the function is not ours, the installation fails with an error that says so.
+            state => state.unwrap_or(Routines::Missing),
+        })
     }
 
     async fn install_routines(connection: &mut PgConnection, table: &MarkTable) -> Result<(), Error> {
