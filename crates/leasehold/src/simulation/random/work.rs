@@ -114,12 +114,12 @@ impl Caller {
             operation.work_for(ms(this.world.rng().u64(..40))).await;
             let mut further = this.history.begin(&this.process, this.further_lock.name(), Share::LOCK);
             let result = this.further_lock.acquire().await;
-            let is_refused = result.as_ref().is_err_and(|error| error.kind() == ErrorKind::Closed);
-            let may_refuse = this.process.may_refuse_spawned_work(this.world.now());
-            assert!(
-                !is_refused || may_refuse || !held.is_held(),
-                "the closing client has refused spawned work"
-            );
+            // `tolerate` cannot judge `Closed` here, because the library's task has no current process.
+            if result.as_ref().is_err_and(|error| error.kind() == ErrorKind::Closed) {
+                let may_refuse = this.process.may_refuse_spawned_work(this.world.now());
+                assert!(may_refuse || !held.is_held(), "the closing client has refused spawned work early");
+                return None;
+            }
             let guard = tolerate(result)?;
             further.acquired(&guard);
             further.begin_work();
