@@ -147,7 +147,7 @@ pub(crate) async fn close(driver: &Driver, within: Duration) {
     // Each step first advances the lifecycle, so that a concurrent call cannot add an owner or a hold that it would miss.
     let waiters = cancel_waits(context, Lifecycle::Draining);
     context.closing.cancel();
-    let last_fifth = tokio::time::sleep(within - within / 5);
+    let last_fifth = tokio::time::sleep(within / 5 * 4);
     let graceful = async {
         // `idle` waits until all queued releases have finished, so the waiters have then left the server's queues. Half
         // of the time is reserved for the holds, since an unreleased hold blocks its lock for the rest of its lease.

@@ -345,7 +345,7 @@ async fn concurrent_transactions_of_a_new_hold_pause_no_longer_than_they_have_wa
     }
 }
 
-/// The login switches to the role of a guest, as PostgREST does.
+/// The login switches to the role of a guest, as `PostgREST` does.
 #[tokio::test]
 async fn helper_function_ends_a_session_only_for_a_role_that_may_update_the_marks() {
     let Some((admin, _database)) = databases::postgres().await else { return };

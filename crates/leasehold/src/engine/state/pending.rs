@@ -240,7 +240,7 @@ impl PendingAcquire {
         // would otherwise cancel the release if the try finds the lock busy.
         let residue = if self.residue == ServerResidue::None { self.residue } else { ServerResidue::Unknown };
         let Self { spec, is_spawned_work, former_owners, .. } = self;
-        Self { residue, is_spawned_work, former_owners, ..Self::new(spec) }
+        Self { residue, former_owners, is_spawned_work, ..Self::new(spec) }
     }
 
     /// Whether the owner is in the queue or about to join it. Only then can a grant be meant for it.

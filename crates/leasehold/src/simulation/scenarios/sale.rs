@@ -30,7 +30,7 @@ enum Primitive {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Wait {
-    MaxWait,
+    TimeLimit,
     DropFuture,
     MaxWaiters,
     /// `wait_until_free` with a limit, while the test holds the lock.
@@ -155,15 +155,15 @@ fn measure(layout: Layout, sale: Sale) -> (usize, usize) {
 #[test]
 fn ten_times_the_arrivals_cause_less_than_twice_the_script_calls() {
     let cases = [
-        (Layout::Standalone, Primitive::Lock, Wait::MaxWait),
+        (Layout::Standalone, Primitive::Lock, Wait::TimeLimit),
         (Layout::Standalone, Primitive::Lock, Wait::DropFuture),
         (Layout::Standalone, Primitive::Lock, Wait::MaxWaiters),
         (Layout::Standalone, Primitive::Lock, Wait::UntilFree),
-        (Layout::Standalone, Primitive::Semaphore, Wait::MaxWait),
+        (Layout::Standalone, Primitive::Semaphore, Wait::TimeLimit),
         (Layout::Standalone, Primitive::Semaphore, Wait::MaxWaiters),
         (Layout::Cluster, Primitive::Semaphore, Wait::DropFuture),
-        (Layout::Cluster, Primitive::Writer, Wait::MaxWait),
-        (Layout::Sentinel, Primitive::Lock, Wait::MaxWait),
+        (Layout::Cluster, Primitive::Writer, Wait::TimeLimit),
+        (Layout::Sentinel, Primitive::Lock, Wait::TimeLimit),
     ];
     for (layout, primitive, wait) in test_size::sample(cases, 5) {
         let sale = Sale { primitive, wait, calls_per_ms: 1 };
@@ -185,7 +185,7 @@ fn calls_end_in_time_while_the_server_stalls_and_the_lock_recovers() {
             scene.world.network().latency = 1..=1;
             let peer = scene.peer("shop", scene.deployment.builder()).await;
             let job = hold(&peer.client().lock("job").unwrap()).await;
-            let sale = Sale { primitive, wait: Wait::MaxWait, calls_per_ms: 1 };
+            let sale = Sale { primitive, wait: Wait::TimeLimit, calls_per_ms: 1 };
             let results = Arc::default();
             sale.run(&peer, ms(400), &results).await;
             scene.world.network().machines[0].is_frozen = true;
