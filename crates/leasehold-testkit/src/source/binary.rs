@@ -13,6 +13,10 @@ use crate::process::Process;
 use crate::temp_dir::TempDir;
 use crate::tls::Certificates;
 
+/// Redis 8.12 refuses to start a cluster without TLS unless this is `no`. Valkey and most earlier releases reject the
+/// directive, so only a server that asks for it gets it. The servers listen only on the loopback interface.
+const BUS_PROTECTION: &str = "cluster-bus-port-protected-mode";
+
 /// Returns the program in `LEASEHOLD_TEST_BINARY`, or else `redis-server` or `valkey-server` from the `PATH`.
 pub(super) fn find() -> Result<Option<PathBuf>, Error> {
     if let Some(name) = std::env::var_os("LEASEHOLD_TEST_BINARY").filter(|name| !name.is_empty()) {
@@ -36,7 +40,7 @@ pub(super) async fn start(binary: &Path, config: &Config) -> Result<(LocalServer
     let has = |directive| config.directives.iter().any(|(name, _)| name == directive);
     let reserve = if has("cluster-enabled") { ReservedPort::for_cluster } else { ReservedPort::any };
     let flags: &[&str] = if has("sentinel") { &["--sentinel"] } else { &[] };
-    let config = &Config { version: crate::version::of_program(binary), ..config.clone() };
+    let mut config = Config { version: crate::version::of_program(binary), ..config.clone() };
     let mut last_error = None;
     // Another process can take the port before the server binds it. If so, retry with a different port.
     for _ in 0..20 {
@@ -63,6 +67,10 @@ pub(super) async fn start(binary: &Path, config: &Config) -> Result<(LocalServer
         match server.start(&endpoint).await {
             Ok(()) => return Ok((server, endpoint)),
             Err(error) if error.to_string().contains("in use") => last_error = Some(error),
+            Err(error) if error.to_string().contains(BUS_PROTECTION) && !file.contains(BUS_PROTECTION) => {
+                config.directives.push((BUS_PROTECTION.to_owned(), "no".to_owned()));
+                last_error = Some(error);
+            }
             Err(error) => return Err(error),
         }
     }
