@@ -139,7 +139,7 @@ async fn a_missing_program_is_fatal_only_at_the_start() {
     std::fs::rename(dir.join("away"), dir.join("echo")).unwrap();
     read_until(&mut cron.stderr, "has finished").await;
     stop(cron).await;
-    // An occurrence that passes while the program is away fails without an attempt.
+    // An occurrence that passes while the program is missing fails without an attempt.
     let job = lock.job_status().await.unwrap().unwrap();
     assert!(job.last_failure().is_none_or(|failure| failure.attempt().number() == 0), "{job:?}");
 }
