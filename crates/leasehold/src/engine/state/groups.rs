@@ -3,6 +3,9 @@
 //! A name normally has one group in flight, and the next one starts [`GROUP_INTERVAL`] after it at the earliest. The
 //! number of script calls therefore does not grow with the rate of requests, until the groups are full. A full group is
 //! sent at once, unless [`MAX_IN_FLIGHT`] groups are unanswered.
+//!
+//! A client whose round trip exceeds the interval does not wait for the previous reply either. Its calls would otherwise
+//! join the queue later than those of near clients, and be served less often.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -28,6 +31,8 @@ pub(crate) struct Groups<T>(BTreeMap<Keys, Queue<T>>);
 struct Queue<T> {
     requests: VecDeque<T>,
     in_flight: usize,
+    /// Whether a reply takes longer than [`GROUP_INTERVAL`] even from an idle server.
+    is_distant: bool,
     /// The earliest time for a group that is not full.
     next_start: Moment,
     /// The owner of a single request that the groups must not overtake, and until when they wait for its reply.
@@ -38,9 +43,10 @@ impl<T> Queue<T> {
     /// Returns when the next group is due or, without any requests, when the entry can be removed.
     fn due(&self) -> Moment {
         let earliest = self.single_ahead.map(|(_, until)| until).unwrap_or_default();
-        if self.requests.len() >= MAX_GROUP_SIZE && self.in_flight < MAX_IN_FLIGHT {
+        let may_overlap = !self.requests.is_empty() && self.in_flight < MAX_IN_FLIGHT;
+        if may_overlap && self.requests.len() >= MAX_GROUP_SIZE {
             earliest
-        } else if self.in_flight == 0 {
+        } else if self.in_flight == 0 || (may_overlap && self.is_distant) {
             earliest.max(self.next_start)
         } else {
             Moment::NEVER
@@ -65,6 +71,7 @@ impl<T> Groups<T> {
         let queue = self.0.entry(keys.clone()).or_insert_with(|| Queue {
             requests: VecDeque::new(),
             in_flight: 0,
+            is_distant: false,
             next_start: Moment::default(),
             single_ahead: None,
         });
@@ -105,10 +112,11 @@ impl<T> Groups<T> {
         Some((keys.clone(), queue.requests.drain(..size).collect()))
     }
 
-    /// Records that a group of this name is no longer in flight.
-    pub(crate) fn finish(&mut self, keys: &Keys) {
+    /// Records that a group of this name is no longer in flight. `round_trip` excludes the time in the server's queues.
+    pub(crate) fn finish(&mut self, keys: &Keys, round_trip: Duration) {
         if let Some(queue) = self.0.get_mut(keys) {
             queue.in_flight -= 1;
+            queue.is_distant = round_trip > GROUP_INTERVAL;
         }
     }
 

@@ -64,7 +64,7 @@ pub(crate) async fn run(
                 Some(Next::Done) | None => {}
             },
             Some((keys, results)) = groups_in_flight.next() => {
-                unsent.groups.finish(&keys);
+                unsent.groups.finish(&keys, context.backend.status(&keys).round_trip);
                 let mut retries = Vec::new();
                 for next in results {
                     match next {

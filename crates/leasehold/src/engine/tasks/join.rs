@@ -58,5 +58,6 @@ async fn send_group(context: &Context, keys: Keys, calls: Vec<AcquireCall>) {
         });
         panic::contain("join", || call.finish(context, result));
     }
-    context.table().joins.finish(&keys);
+    let round_trip = context.backend.status(&keys).round_trip;
+    context.table().joins.finish(&keys, round_trip);
 }

@@ -80,10 +80,12 @@ fn a_distant_instance_gets_its_part_when_calls_are_dropped() {
     Scene::run(Layout::Standalone, async |scene| {
         let mut instances = Vec::new();
         for name in ["near", "distant"] {
-            let peer = peer(&scene, name).await;
+            let peer = scene.lazy_peer(name, scene.deployment.builder());
             instances.push((peer.process.clone(), peer.any.clone(), Some(peer.client().clone())));
         }
+        // A client measures its round trip when it connects.
         scene.world.network().distances.push((instances[1].0.host, ms(10)));
+        sleep(ms(500)).await;
         let crowd = Crowd {
             primitive: Primitive::Lock,
             callers: 400,
