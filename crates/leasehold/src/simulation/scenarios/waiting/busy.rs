@@ -91,13 +91,15 @@ fn busy_describes_the_holder_at_the_limit() {
             sleep(SECOND).await;
             release(first).await;
             let second = ends_within(PROMPT, second).await.unwrap();
+            // A shared record outlives its holds after a hand-over, so the key's expiry is not the lease's.
+            let lease_end = rig.world.now() + SECOND * 6;
 
             let error = ends_within(SECOND * 5, limited).await.unwrap_err();
             let busy = error.busy().unwrap();
             let holder = busy.holder().and_then(Holder::client).unwrap();
             assert_eq!(holder.token(), second.token().sequence());
             assert_eq!((busy.lock(), busy.place()), ("a", Some(1)));
-            let expires_in = rig.world.network().latest_expiry("a").unwrap().saturating_sub(rig.world.now());
+            let expires_in = lease_end.saturating_sub(rig.world.now());
             let is_current = |remaining: Duration| remaining.abs_diff(expires_in) <= PROMPT;
             assert!(matches!(busy.remaining(), Remaining::For(time) if is_current(time)), "{busy:?}");
             assert_eq!(rig.count("withdraw"), 1);
