@@ -92,6 +92,7 @@ fn handle(context: &Context, push: Push) {
         }
         // The lock was released, but stays reserved for the rest of its `min_hold`, or is left free for Redisson's
         // waiters. The server runs no script when `remaining` has passed, so a recheck must cause the hand-over.
+        // The server also sends this when a grant to this client has expired, because it then awaits a recheck.
         Push::MinHoldPending { lock, remaining } => {
             if let Some(keys) = Keys::from_key(&lock) {
                 timers::recheck_within(context, &mut context.table(), &keys, remaining);

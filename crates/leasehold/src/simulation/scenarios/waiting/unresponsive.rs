@@ -103,3 +103,32 @@ fn stopped_client_blocks_the_lock_for_one_claim_time_however_many_waiters_it_has
         });
     }
 }
+
+#[test]
+fn resumed_client_is_served_at_once_although_its_granted_call_has_timed_out() {
+    for is_shared in [false, true] {
+        Rig::run(async |rig| {
+            let handle = |client: &crate::Client| {
+                let lock = client.lock("a").unwrap().renewed(SECOND * 10).unwrap();
+                if is_shared { shared(&lock, crate::backend::api::Share::WRITER) } else { lock }
+            };
+            let holder = hold(&handle(&rig.client)).await;
+            let (process, client) = rig.other().await;
+            let limited = handle(&client).max_wait(SECOND * 4);
+            process.spawn(async move { drop(limited.acquire().await) });
+            sleep(ms(100)).await;
+            let unlimited = handle(&client);
+            let waiter = process.spawn(async move { drop(unlimited.acquire().await.unwrap()) });
+            sleep(SECOND).await;
+            timeout(ms(1), process.pause_for(LEASE)).await.unwrap_err();
+            release(holder).await;
+
+            sleep(SECOND * 6).await;
+            let holder = hold(&handle(&rig.client)).await;
+            process.pause_for(Duration::ZERO).await;
+            sleep(SECOND).await;
+            release(holder).await;
+            timeout(ms(100), waiter).await.expect("the waiter is still skipped").unwrap();
+        });
+    }
+}

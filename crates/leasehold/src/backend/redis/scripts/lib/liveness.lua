@@ -1,7 +1,7 @@
 -- Decides which waiting clients can be served. Each client has this field in the waiters hash:
 --   c:<client>  <liveness deadline, us> <mode> <channel>
 -- The client will recheck by the deadline. The mode is c (subscribed to the channel) or p (polling).
--- A deadline with a leading zero says that a grant to the client has expired unclaimed since its last request.
+-- A deadline with a leading zero says that a grant to the client has expired unclaimed since its last acquire request.
 
 -- An owner is <client>:<number>.
 local function client_of(owner)
@@ -136,7 +136,8 @@ local function write_liveness(ctx, request, remaining)
 end
 
 -- Marks the client whose grant expired unclaimed, unless it is the caller, and forgets the grant. Hand-overs skip that
--- client until its next request replaces the mark. `grant` begins with the owner, or is false if there is none.
+-- client until its next acquire request replaces the mark. `grant` begins with the owner, or is false if there is
+-- none.
 local function expire_grant(ctx, grant)
   if not grant then
     return
@@ -147,6 +148,12 @@ local function expire_grant(ctx, grant)
     if deadline then
       local marked = '0' .. format_int(math.min(deadline, ctx.now))
       redis.call('HSET', ctx.waiters, 'c:' .. client, marked .. ' ' .. mode .. ' ' .. channel)
+      if ctx.kind == 'x' and mode == 'c' then
+        -- The client reads this when it resumes, and rechecks at once. It would otherwise only withdraw a call that has
+        -- timed out, and its other waiters would still be skipped.
+        --@include publish format_message
+        publish(channel, format_message(ctx, 'r', string.match(grant, '^%S+'), '0', '0'))
+      end
     end
   end
   redis.call('HDEL', ctx.waiters, 'g')

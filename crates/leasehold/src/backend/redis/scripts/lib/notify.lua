@@ -1,4 +1,4 @@
--- Push messages. Scripts publish after all their writes.
+-- Push messages. A script publishes a message after the change that it reports.
 
 -- All arguments are strings. See "Push messages" in docs/internals/protocol.md for the kinds.
 local function format_message(ctx, kind, owner, token_str, ttl)
