@@ -436,6 +436,8 @@ impl Harness {
                 Push::Evicted { lock, .. } if lock != name => {}
                 // Forced releases and flushes invalidate tracked keys, which the model does not cover.
                 Push::Missed | Push::Changed(_) => {}
+                // The model does not cover the request to recheck that follows an expired grant.
+                Push::MinHoldPending { remaining: Duration::ZERO, .. } => {}
                 push => drain_pushes.push(push),
             }
         }
