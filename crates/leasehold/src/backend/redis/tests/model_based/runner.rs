@@ -434,10 +434,8 @@ impl Harness {
                 // Pushes left over from a failed program are about another name.
                 Push::Grants(grants) if grants.iter().all(|grant| grant.lock != name) => {}
                 Push::Evicted { lock, .. } if lock != name => {}
-                // Forced releases and flushes invalidate tracked keys, which the model does not cover.
-                Push::Missed | Push::Changed(_) => {}
-                // The model does not cover the request to recheck that follows an expired grant.
-                Push::MinHoldPending { remaining: Duration::ZERO, .. } => {}
+                // The model covers neither the invalidation of tracked keys, nor the recheck after an expired grant.
+                Push::Missed | Push::Changed(_) | Push::MinHoldPending { remaining: Duration::ZERO, .. } => {}
                 push => drain_pushes.push(push),
             }
         }
