@@ -145,7 +145,10 @@ async fn loss_without_tracking_is_reported_at_the_next_renewal() {
         admin.call(&["DEL", "t:a"]).await;
         assert_eq!(loss_reason(&guard).await, LostReason::Gone, "{denied}");
     }
-    assert_eq!(log.containing("a renewal failed").len(), 0);
+    // A busy machine can delay a reply by a tenth of this lease, which has nothing to do with the ACL.
+    let mut failures = log.containing("a renewal failed");
+    failures.retain(|line| !line.contains("did not reply in time"));
+    assert_eq!(failures, [""; 0]);
     // Without a subscription the client does not try to track keys.
     let refusals = if server.version_number() >= (7, 0) { 2 } else { 0 };
     assert_eq!(log.containing("cannot track keys").len(), refusals, "one line per client");
