@@ -20,7 +20,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::time::timeout;
 
 use self::figures::{BENCHMARKS, Benchmark, SaleSettings};
-use self::measure::{Failure, Results, describe_machine};
+use self::measure::{Failure, Results, describe_commit, describe_machine};
 use self::report::{Report, save};
 
 /// The interval between progress messages.
@@ -67,9 +67,6 @@ enum Task {
     /// Act as leasehold's driver
     #[command(hide = true)]
     Driver { name: String, url: String },
-    /// Lead an election until killed
-    #[command(hide = true)]
-    Lead { url: String },
     /// Run one benchmark in this process
     #[command(hide = true)]
     Measure {
@@ -77,6 +74,9 @@ enum Task {
         /// When the run of all benchmarks began
         #[arg(long)]
         started: String,
+        /// The commit that was checked out at that time
+        #[arg(long)]
+        commit: String,
         #[arg(long)]
         into: Option<PathBuf>,
         #[arg(long)]
@@ -104,8 +104,10 @@ fn main() -> ExitCode {
         Some(Task::Sale(settings)) => run(figures::print_sale(settings)),
         Some(Task::Peers { name }) => run(peers::check(&name)),
         Some(Task::Driver { name, url }) => run(peers::serve(&name, &url)),
-        Some(Task::Lead { url }) => run(figures::lead(&url)),
-        Some(Task::Measure { benchmark, started, into, quick }) => measure(&benchmark, started, into, quick),
+        Some(Task::Measure { benchmark, started, commit, into, quick }) => {
+            let machine = describe_machine();
+            measure(Results { benchmark, started, commit, machine, quick, ..Results::default() }, into)
+        }
     };
     if let Err(failure) = result {
         eprintln!("{failure}");
@@ -136,6 +138,8 @@ fn run_all(
     let mut remaining: u32 = benchmarks.iter().map(|benchmark| benchmark.seconds).sum();
     let mut failed = Vec::new();
     let started = String::from_utf8(Command::new("date").args(["-u", "+%F %R"]).output()?.stdout)?;
+    // Read once, because the saved results count as local changes.
+    let commit = describe_commit();
     for benchmark in benchmarks {
         if !quick {
             eprintln!(
@@ -147,7 +151,7 @@ fn run_all(
         }
         remaining -= benchmark.seconds;
         let mut child = Command::new(env::current_exe()?);
-        child.args(["measure", benchmark.name, "--started", started.trim()]);
+        child.args(["measure", benchmark.name, "--started", started.trim(), "--commit", &commit]);
         if let Some(report) = report {
             child.arg("--into").arg(report.results_path(benchmark.name));
         }
@@ -186,9 +190,9 @@ fn run_with_progress(child: &mut Command, benchmark: &Benchmark, quick: bool) ->
     })
 }
 
-fn measure(name: &str, started: String, into: Option<PathBuf>, quick: bool) -> Result<(), Failure> {
-    let benchmark = BENCHMARKS.iter().find(|benchmark| benchmark.name == name).ok_or("no such benchmark")?;
-    let mut results = Results { started, machine: describe_machine(), quick, ..Results::default() };
+fn measure(mut results: Results, into: Option<PathBuf>) -> Result<(), Failure> {
+    let benchmark = BENCHMARKS.iter().find(|benchmark| benchmark.name == results.benchmark);
+    let benchmark = benchmark.ok_or("no such benchmark")?;
     // Some libraries open a connection per task, and the delayed link needs two sockets for each.
     setrlimit(
         Resource::Nofile,
@@ -196,7 +200,8 @@ fn measure(name: &str, started: String, into: Option<PathBuf>, quick: bool) -> R
     )?;
     // Install before the benchmark's timeout starts.
     run(async {
-        peers::install(|peer| benchmark.installs || (!quick && benchmark.peers.contains(&peer.name))).await;
+        peers::install(|peer| benchmark.installs || (!results.quick && benchmark.peers.contains(&peer.name)))
+            .await;
         Ok(())
     })?;
     let started = Instant::now();
@@ -205,7 +210,7 @@ fn measure(name: &str, started: String, into: Option<PathBuf>, quick: bool) -> R
     let result = result.unwrap_or_else(|_| Err("the benchmark panicked".into()));
     results.seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
     if let Err(reason) = &result {
-        results.missing(&format!("the rest of `{name}`"), reason);
+        results.missing(&format!("the rest of `{}`", benchmark.name), reason);
     }
     into.map_or(Ok(()), |file| save(&results, &file)).and(result)
 }

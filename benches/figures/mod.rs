@@ -6,8 +6,6 @@ mod cluster;
 mod costs;
 mod crash;
 mod drivers;
-mod election;
-mod failover;
 mod failures;
 mod floor;
 mod held;
@@ -20,13 +18,11 @@ mod requests;
 mod sale;
 mod server_cost;
 mod spawned;
-mod stop;
 mod suite;
 mod waiting;
 
 use std::pin::Pin;
 
-pub(crate) use self::election::lead;
 pub(crate) use self::sale::{Settings as SaleSettings, print as print_sale};
 use crate::measure::{Failure, Results};
 
@@ -60,7 +56,7 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 16] = [
+pub(crate) const BENCHMARKS: [Benchmark; 13] = [
     Benchmark::new("peers_delayed", 330, |results| Box::pin(peers::delayed(results))).installing(),
     Benchmark::new("peers_loopback", 300, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("cluster", 50, |results| Box::pin(cluster::measure(results))).installing(),
@@ -75,7 +71,4 @@ pub(crate) const BENCHMARKS: [Benchmark; 16] = [
     Benchmark::new("capacity", 115, |results| Box::pin(capacity::measure(results))),
     Benchmark::new("costs", 20, |results| Box::pin(costs::measure(results))),
     Benchmark::new("spawned", 25, |results| Box::pin(spawned::measure(results))),
-    Benchmark::new("failover", 30, |results| Box::pin(failover::measure(results))),
-    Benchmark::new("election", 15, |results| Box::pin(election::measure(results))),
-    Benchmark::new("stop", 5, |results| Box::pin(stop::measure(results))),
 ];

@@ -32,8 +32,7 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let (round_trips, loads) =
         if results.quick { (&[COMPARED][..], &LOADS[..2]) } else { (&ROUND_TRIPS[..], &LOADS[..]) };
     for &round_trip in round_trips {
-        let link =
-            if round_trip.is_zero() { None } else { Some(DelayedLink::to(&server, round_trip).await?) };
+        let link = if round_trip.is_zero() { None } else { Some(DelayedLink::to(&server, round_trip)?) };
         let url = link.as_ref().map_or_else(|| server.admin_url(), |link| link.url.clone());
         let sweep = Sweep { url, round_trip, loads };
 

@@ -24,8 +24,7 @@ const GAP_CAUSE: &str =
 
 pub(crate) async fn delayed(results: &mut Results) -> Result<(), Failure> {
     let server = start_server(results).await;
-    let link = DelayedLink::to(&server, ROUND_TRIP).await?;
-    results.phrase("round trip", format!("{:.2} ms", link.round_trip * 1e3));
+    let link = DelayedLink::to(&server, ROUND_TRIP)?;
     let (libraries, table) = compare(&link.url, "0.5 ms", results).await?;
 
     for (tasks, column) in ["64", "1,024"].into_iter().zip(column::THROUGHPUT) {

@@ -10,7 +10,7 @@ const PAIRS: usize = 500;
 const ROUNDS: usize = 21;
 
 /// Returns the time in seconds of each of `count` pairs, which run in a task of the runtime.
-pub(super) async fn time_pairs(lock: &Lock, count: usize) -> Result<Vec<f64>, Failure> {
+async fn time_pairs(lock: &Lock, count: usize) -> Result<Vec<f64>, Failure> {
     let lock = lock.clone();
     time_each(count, move || {
         let lock = lock.clone();

@@ -50,14 +50,10 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let mut rows = vec![Vec::new(); selected.len()];
     for scenario in scenarios {
         let link = match scenario.round_trip {
-            Some(round_trip) => Some(DelayedLink::to(&server, round_trip).await?),
+            Some(round_trip) => Some(DelayedLink::to(&server, round_trip)?),
             None => None,
         };
         let url = link.as_ref().map_or_else(|| server.admin_url(), |link| link.url.clone());
-        if let Some(link) = &link {
-            let name = format!("request round trip, {}", scenario.title);
-            results.phrase(&name, format!("{:.2} ms", link.round_trip * 1e3));
-        }
         let libraries = compare(&selected, &url, scenario.tasks, results).await?;
         for (peer, row) in selected.iter().zip(&mut rows) {
             let library = libraries.iter().find(|library| library.name == peer.name);

@@ -21,7 +21,7 @@ enum Method {
 
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let server = start_server(results).await;
-    let link = DelayedLink::to(&server, ROUND_TRIP).await?;
+    let link = DelayedLink::to(&server, ROUND_TRIP)?;
     let client = Client::connect(&link.url).await?;
     for (tasks, load) in [(1, "one task"), (64, "64 tasks")] {
         let locks = (0..tasks).map(|task| client.lock(&format!("spawned-{task}")));

@@ -4,7 +4,6 @@
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
@@ -13,12 +12,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot};
 
 use super::failure::Failure;
-use super::machine::until_idle;
-use super::stats::median;
 use crate::peers::Timer;
-
-/// About how long each delay is tried.
-const CALIBRATION_STEP: Duration = Duration::from_millis(250);
 
 /// Bytes that are in transit, the time when they were received, and their destination.
 type Chunk = (Vec<u8>, Instant, Arc<TcpStream>);
@@ -27,56 +21,29 @@ type Chunk = (Vec<u8>, Instant, Arc<TcpStream>);
 pub(crate) struct DelayedLink {
     /// The server's URL through this link, for a user with all permissions.
     pub(crate) url: String,
-    /// The median time of a `PING`, in seconds.
-    pub(crate) round_trip: f64,
     _stop: oneshot::Sender<()>,
 }
 
 impl DelayedLink {
-    /// Starts a link, and adjusts its delay until a `PING` takes about `round_trip`.
-    pub(crate) async fn to(server: &Server, round_trip: Duration) -> Result<Self, Failure> {
+    /// Starts a link, which delays the bytes in each direction by half of `round_trip`.
+    pub(crate) fn to(server: &Server, round_trip: Duration) -> Result<Self, Failure> {
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?.to_string();
         let target = server.address().to_owned();
-        let delay = Arc::new(AtomicU64::new(0));
         let (stop, stopped) = oneshot::channel();
-        let relay = relay(listener, target, delay.clone(), stopped);
+        let relay = relay(listener, target, round_trip / 2, stopped);
         thread::spawn(move || {
             tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(relay)
         });
-
-        let mut connection = server.login(&address).await?;
-        let mut one_way = round_trip.as_secs_f64() / 3.0;
-        let mut measured = 0.0;
-        // Half steps, because one measurement is noisy. The last ones only measure.
-        let mut last = Vec::new();
-        for step in 0..12 {
-            if (1..8).contains(&step) {
-                one_way = (one_way + (round_trip.as_secs_f64() - measured) / 4.0).max(0.0);
-                last.clear();
-            }
-            delay.store(u64::try_from(Duration::from_secs_f64(one_way).as_nanos())?, Ordering::Relaxed);
-            until_idle().await;
-            for _ in 0..CALIBRATION_STEP.as_micros().div_ceil(round_trip.as_micros()) {
-                let sent = Instant::now();
-                connection.call(&["PING"]).await;
-                last.push(sent.elapsed().as_secs_f64());
-            }
-            measured = median(&last);
-        }
-        Ok(Self {
-            url: server.admin_url().replace(server.address(), &address),
-            round_trip: measured,
-            _stop: stop,
-        })
+        Ok(Self { url: server.admin_url().replace(server.address(), &address), _stop: stop })
     }
 }
 
 async fn relay(
     listener: std::net::TcpListener,
     target: String,
-    delay: Arc<AtomicU64>,
+    delay: Duration,
     stopped: oneshot::Receiver<()>,
 ) -> io::Result<()> {
     let listener = TcpListener::from_std(listener)?;
@@ -88,7 +55,7 @@ async fn relay(
     };
     tokio::select! {
         result = accept => result,
-        result = deliver(chunks, &delay) => result,
+        result = deliver(chunks, delay) => result,
         _ = stopped => Ok(()),
     }
 }
@@ -123,12 +90,10 @@ async fn receive(
 }
 
 /// Writes each chunk when it is due. All have the same delay, so one queue and one timer serve every connection.
-async fn deliver(mut chunks: mpsc::UnboundedReceiver<Chunk>, delay: &AtomicU64) -> io::Result<()> {
+async fn deliver(mut chunks: mpsc::UnboundedReceiver<Chunk>, delay: Duration) -> io::Result<()> {
     let mut timer = Timer::new()?;
     while let Some((bytes, received, to)) = chunks.recv().await {
-        timer
-            .sleep(Duration::from_nanos(delay.load(Ordering::Relaxed)).saturating_sub(received.elapsed()))
-            .await?;
+        timer.sleep(delay.saturating_sub(received.elapsed())).await?;
         let mut rest = &bytes[..];
         while !rest.is_empty() && to.writable().await.is_ok() {
             match to.try_write(rest) {

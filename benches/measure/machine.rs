@@ -1,6 +1,7 @@
-//! Starts the server, describes the machine, and measures a process's CPU and memory usage.
+//! Starts the server, describes the machine and the commit, and measures a process's CPU and memory usage.
 
 use std::num::NonZero;
+use std::process::Command;
 use std::time::Duration;
 use std::{fs, thread};
 
@@ -28,6 +29,16 @@ pub(crate) fn describe_machine() -> String {
     let release = kernel.release().to_string_lossy();
     let release = release.split('-').next().unwrap_or_default();
     format!("{cores} cores of {model}, {system} {release}")
+}
+
+/// Returns the abbreviated hash of the commit that is checked out. It ends in `-dirty` if a tracked file has changed.
+pub(crate) fn describe_commit() -> String {
+    let mut git = Command::new("git");
+    git.args(["describe", "--always", "--dirty", "--exclude=*"]).current_dir(env!("CARGO_MANIFEST_DIR"));
+    match git.output() {
+        Ok(output) if output.status.success() => String::from_utf8_lossy(&output.stdout).trim().to_owned(),
+        _ => "unknown".to_owned(),
+    }
 }
 
 /// Returns the CPU time that this process has used, in seconds.

@@ -11,8 +11,10 @@ use super::table::{Table, format_number};
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Results {
+    pub(crate) benchmark: String,
     /// The date and time at which the run of all benchmarks began.
     pub(crate) started: String,
+    pub(crate) commit: String,
     pub(crate) machine: String,
     pub(crate) server: String,
     pub(crate) seconds: u64,

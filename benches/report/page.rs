@@ -1,7 +1,7 @@
 //! Fills in the template `benches/page.md`, where `{name}` stands for a table, a plot or a phrase, and formats the
 //! targets.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::measure::Results;
 
@@ -30,25 +30,36 @@ fn expand(name: &str, sections: &[Results]) -> Option<String> {
     }
 }
 
-/// Describes where the benchmarks ran, and what they could not measure.
+/// Describes each run that the results are from, and what could not be measured.
 fn run(sections: &[Results]) -> Option<String> {
-    let distinct = |field: fn(&Results) -> &str| {
-        let values: BTreeSet<_> = sections.iter().map(field).filter(|value| !value.is_empty()).collect();
-        Vec::from_iter(values)
-    };
-    let machine = distinct(|results| &results.machine);
-    let server = distinct(|results| &results.server);
-    if machine.is_empty() {
+    if sections.is_empty() {
         return None;
     }
-    let mut lines = vec![format!(
-        "The figures were measured on {} with {}.",
-        machine.join(" and "),
-        server.join(" and ")
-    )];
+    let mut runs: BTreeMap<&str, Vec<&Results>> = BTreeMap::new();
+    for results in sections {
+        runs.entry(&results.started).or_default().push(results);
+    }
+    let is_one_run = runs.len() == 1;
+    let mut lines = Vec::new();
+    for (started, run) in runs {
+        let subject =
+            if is_one_run { "All figures".to_owned() } else { format!("The figures of {}", names(&run)) };
+        let Results { commit, machine, .. } = run[0];
+        // A benchmark that uses only a cluster does not record its server.
+        let server = run.iter().map(|results| results.server.as_str()).find(|server| !server.is_empty());
+        let server = server.unwrap_or("a cluster");
+        lines.push(format!("{subject} are from one run of commit `{commit}`, which began at {started} UTC."));
+        lines.push(format!("It used {server} on {machine}."));
+    }
     let missing: BTreeSet<_> = sections.iter().flat_map(|results| &results.missing).collect();
     lines.extend(missing.into_iter().map(|line| format!("Not measured: {line}.")));
     Some(lines.join("\n"))
+}
+
+/// Lists the names of benchmarks.
+fn names(sections: &[&Results]) -> String {
+    let names: Vec<_> = sections.iter().map(|results| format!("`{}`", results.benchmark)).collect();
+    names.join(", ")
 }
 
 /// Returns the table of targets, in which a miss is bold.
