@@ -117,3 +117,16 @@ impl LocalServer {
         self.dir.path()
     }
 }
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn bus_protection_is_turned_off_for_a_server_that_requires_it() {
+        let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/protected_bus.sh");
+        let directives = vec![("cluster-enabled".to_owned(), "yes".to_owned())];
+        let exited = start(&program, &Config { directives, ..Config::default() }).await.err().unwrap();
+        assert!(exited.to_string().contains("the configuration is accepted"), "{exited}");
+    }
+}
