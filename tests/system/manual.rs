@@ -97,7 +97,8 @@ async fn calls_that_finish_at_a_shutdown(spawns_tasks: bool) -> u32 {
     let finished = Arc::new(AtomicU32::new(0));
     let calls: Vec<_> = (0..20)
         .map(|_| {
-            let (permits, finished) = (permits.clone(), finished.clone());
+            let permits = permits.clone();
+            let finished = finished.clone();
             async move {
                 let call = move |_| async move {
                     sleep(SECOND).await;

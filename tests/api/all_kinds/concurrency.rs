@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::kinds::{Kind, PERMITS};
 use leasehold_tests::rng::Rng;
@@ -18,7 +19,7 @@ struct Shared {
 }
 
 /// Runs 25 rounds in each of 16 tasks on 4 clients. Each round picks one of `kinds` and either tries or
-/// waits.
+/// waits. It then either releases its hold or drops it.
 async fn assert_no_lost_update(kinds: &'static [Kind]) {
     let server = Server::start().await;
     let shared = Arc::<Shared>::default();
@@ -53,7 +54,9 @@ async fn assert_no_lost_update(kinds: &'static [Kind]) {
                         rounds += 1;
                     }
                     shared.used.fetch_sub(share, Ordering::SeqCst);
-                    drop(hold);
+                    if rng.once_in(2) {
+                        assert_eq!(hold.release().await.unwrap(), Outcome::Released);
+                    }
                 }
                 rounds
             });

@@ -100,6 +100,11 @@ async fn max_hold_and_a_stall_end_every_kind() {
         let hold = fixture.handle().stall_after(Duration::from_millis(400)).acquire_free().await;
         assert_lost(hold, LostReason::Stalled).await;
         fixture.until_free().await;
+        let handle = fixture.handle().stall_after(Duration::from_millis(400));
+        let run = handle.run(std::future::pending::<()>());
+        let error = tokio::time::timeout(TIMEOUT, run).await.expect("run drops the work").unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Lost);
+        assert!(error.to_string().contains("stopped reporting progress"), "{error}");
     })
     .await;
 }

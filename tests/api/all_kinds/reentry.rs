@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{ErrorKind, Outcome, Remaining};
+use leasehold::{ErrorKind, Outcome};
 use leasehold_tests::Limited;
 use leasehold_tests::kinds::{Hold, Kind};
 
@@ -15,7 +15,9 @@ async fn last_guard_releases_a_reentered_hold() {
         let hold = fixture.handle().acquire_free().await;
         let again = hold.reenter();
         assert_eq!(tokens(&again), tokens(&hold));
+        assert_eq!(again.holds()[0].owner_id(), hold.holds()[0].owner_id());
         assert_eq!(hold.release().await.unwrap(), Outcome::StillHeld, "one guard remains");
+        assert!(again.is_held() && again.confirm().await.is_ok());
         assert!(fixture.rival().no_wait().acquire().await.is_busy());
         let third = again.reenter();
         drop(again);
@@ -52,35 +54,19 @@ async fn acquire_reenters_only_inside_a_scope() {
     .await;
 }
 
-/// Returns the remaining lease of each hold, as the server reports it.
-async fn remaining_leases(fixture: &Fixture) -> Vec<Duration> {
-    let seen = fixture.kind.handle(&fixture.two, "a").inspect_holds().await;
-    let left = seen.iter().map(|hold| match hold.remaining() {
-        Remaining::For(span) => span,
-        other => panic!("{other:?}"),
-    });
-    left.collect()
-}
-
 #[tokio::test]
 async fn reentry_does_not_change_the_lease() {
     for_each_kind(|fixture: Fixture| async move {
         let lease = Duration::from_secs(60);
         let hold = fixture.handle().fixed(lease).acquire_free().await;
-        let assert_remaining = async |min: Duration, max: Duration| {
-            let left = remaining_leases(&fixture).await;
-            assert!(left.iter().all(|left| (min..=max).contains(left)), "{left:?}");
-        };
+        let mut inner = vec![hold.reenter()];
         for other in [Duration::from_secs(1), Duration::from_secs(600)] {
-            let entered = hold.scope(async { fixture.handle().renewed(other).acquire_free().await }).await;
-            assert_remaining(lease / 2, lease).await;
-            assert_eq!(entered.release().await.unwrap(), Outcome::StillHeld);
-            assert_remaining(lease / 2, lease).await;
+            inner.push(hold.scope(async { fixture.handle().renewed(other).acquire_free().await }).await);
+            fixture.assert_remaining(lease / 2..=lease).await;
         }
-        // `extend_to` sets the remaining lease. It does not add to it and never shortens it.
-        for span in [300, 300, 10] {
-            assert!(hold.extend_to(Duration::from_secs(span)).await.unwrap() > lease * 2);
-            assert_remaining(lease * 3, Duration::from_secs(300)).await;
+        for entered in inner {
+            assert_eq!(entered.release().await.unwrap(), Outcome::StillHeld);
+            fixture.assert_remaining(lease / 2..=lease).await;
         }
         assert_eq!(hold.release().await.unwrap(), Outcome::Released);
     })

@@ -1,6 +1,9 @@
 //! The fixture that runs a test for every kind of hold.
 
-use leasehold::Client;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use leasehold::{Client, Remaining};
 use leasehold_testkit::Server;
 use leasehold_tests::client;
 use leasehold_tests::inspector::Inspector;
@@ -38,6 +41,15 @@ impl Fixture {
     pub(crate) async fn delete_record(&mut self) {
         let key = self.inspector.key("a");
         assert_eq!(self.inspector.admin.call(&["DEL", &key]).await.int(), 1, "{key}");
+    }
+
+    /// Asserts that the server reports a remaining lease in `range` for each hold.
+    pub(crate) async fn assert_remaining(&self, range: RangeInclusive<Duration>) {
+        let seen = self.kind.handle(&self.two, "a").inspect_holds().await;
+        assert!(!seen.is_empty(), "the hold has ended");
+        for hold in seen {
+            assert!(matches!(hold.remaining(), Remaining::For(left) if range.contains(&left)), "{hold:?}");
+        }
     }
 
     /// Waits until one waiter is queued behind the conflicting hold.

@@ -7,7 +7,7 @@ use leasehold_testkit::{Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{acquire_free, client, client_builder, client_without_push, ms, redis_only};
 
-use crate::lock::support::{TIMEOUT, assert_busy, current_hold};
+use crate::lock::support::{TIMEOUT, assert_busy};
 use crate::support::{load_scripts_on_every_node, until_queued};
 
 #[tokio::test]
@@ -23,23 +23,6 @@ async fn acquire_fails_when_the_server_is_down() {
     for error in [wait.unwrap_err(), attempt.unwrap_err(), read.unwrap_err()] {
         assert!(matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::TimedOut), "{error}");
     }
-}
-
-#[tokio::test]
-async fn is_held_works_from_any_task() {
-    let server = Server::start().await;
-    let one = client(&server).await;
-    let two = client(&server).await;
-    let guard = acquire_free(&one.lock("a").unwrap()).await;
-    assert!(guard.is_held());
-    let view = guard.held();
-    assert!(tokio::spawn(async move { view.is_held() }).await.unwrap(), "another task sees the hold");
-    let lock = two.lock("a").unwrap();
-    let theirs = acquire_free(&two.lock("b").unwrap()).await;
-    assert_ne!(current_hold(&lock).await.holder().owner(), theirs.owner_id());
-    let view = guard.held();
-    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    assert!(!view.is_held());
 }
 
 #[tokio::test]

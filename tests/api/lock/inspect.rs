@@ -1,48 +1,20 @@
 //! What `inspect` and `Busy` report about a hold.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use leasehold::{Holder, Outcome, Remaining, Seen};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::topology::is_memory;
-use leasehold_tests::{acquire_free, client, client_builder, ms, redis_only, time_out_in_queue};
+use leasehold_tests::{acquire_free, client, client_builder, redis_only, time_out_in_queue};
 
 use crate::lock::support::{TIMEOUT, assert_busy, current_hold};
 use crate::support::{key, pttl, until_queued};
 
 #[tokio::test]
-async fn inspect_reports_holder_age_lease_and_waiters() {
+async fn inspect_counts_the_waiters() {
     let server = Server::start().await;
-    let mut admin = server.admin().await;
-    let one = client_builder(&server).label("web-3").lease(Duration::from_secs(20)).connect().await.unwrap();
-    let two = client(&server).await;
-    let guard = acquire_free(&one.lock("a").unwrap()).await;
-    let lock = two.lock("a").unwrap();
-    eventually("the hold ages", TIMEOUT, async || {
-        current_hold(&lock).await.holder().held_for() >= Some(ms(30))
-    })
-    .await;
-    let hold = current_hold(&lock).await;
-    let holder = hold.holder();
-    assert_eq!(holder.owner(), guard.owner_id());
-    assert_eq!(holder.token(), guard.token().sequence());
-    assert_eq!(holder.label(), Some("web-3"));
-    assert_eq!(holder.process(), Some(std::process::id()));
-    assert!(holder.host().is_some_and(|host| !host.is_empty()));
-    assert_eq!(holder.lease(), Some(Duration::from_secs(20)));
-    let held_for = holder.held_for().unwrap();
-    assert!(held_for >= ms(25) && held_for < TIMEOUT, "{held_for:?}");
-    if !is_memory() {
-        // `since` comes from the server's clock.
-        let now = admin.call(&["TIME"]).await.texts()[0].parse::<u64>().unwrap();
-        let since = holder.since().unwrap().duration_since(UNIX_EPOCH).unwrap().as_secs();
-        assert!((now - 10..=now).contains(&since), "{since} of {now}");
-    }
-    let Remaining::For(remaining) = hold.remaining() else { panic!("{hold:?}") };
-    assert!(remaining > Duration::from_secs(10) && remaining <= Duration::from_secs(20));
-    assert!(hold.renewed_ago().unwrap() < TIMEOUT);
-    assert_eq!(hold.waiters(), 0);
-
+    let guard = acquire_free(&client(&server).await.lock("a").unwrap()).await;
+    let lock = client(&server).await.lock("a").unwrap();
+    assert_eq!(current_hold(&lock).await.waiters(), 0);
     let waiters = [lock.clone(), lock.clone()].map(|lock| tokio::spawn(async move { lock.acquire().await }));
     until_queued(&lock, 2).await;
     for waiter in waiters {
@@ -51,24 +23,6 @@ async fn inspect_reports_holder_age_lease_and_waiters() {
     until_queued(&lock, 0).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     assert!(matches!(lock.inspect().await.unwrap(), Seen::Free { waiters: 0 }));
-}
-
-#[tokio::test]
-async fn inspect_reports_the_last_renewal() {
-    let server = Server::start().await;
-    let client = client(&server).await;
-    let lock = client.lock("a").unwrap().renewed(ms(1_200)).unwrap();
-    let guard = acquire_free(&lock).await;
-    let mut oldest = Duration::ZERO;
-    eventually("a renewal resets the time since the last renewal", TIMEOUT, async || {
-        let ago = current_hold(&lock).await.renewed_ago().unwrap();
-        oldest = oldest.max(ago);
-        oldest > ago + ms(100)
-    })
-    .await;
-    let hold = current_hold(&lock).await;
-    assert!(hold.holder().held_for().unwrap() > ms(300), "a renewal does not reset the hold's age");
-    assert_eq!(hold.holder().token(), guard.token().sequence());
 }
 
 #[tokio::test]
@@ -118,7 +72,10 @@ async fn busy_reports_holder_lease_and_queue_position() {
     until_queued(&three.lock("a").unwrap(), 1).await;
     let busy = time_out_in_queue(&three.lock("a").unwrap()).await;
     assert_eq!(busy.place(), Some(2), "behind the first waiter");
-    assert_eq!(busy.holder().unwrap().client().unwrap().owner(), guard.owner_id());
+    let holder = busy.holder().unwrap().client().unwrap();
+    assert_eq!(holder.owner(), guard.owner_id());
+    assert_eq!((holder.label(), holder.process()), (Some("web-3"), Some(std::process::id())));
+    assert!(matches!(busy.remaining(), Remaining::For(_)));
     assert!(busy.to_string().contains("position 2"), "{busy}");
     until_queued(&three.lock("a").unwrap(), 1).await;
     first.abort();

@@ -1,8 +1,8 @@
-//! The expiry that a lease or an extension sets on the server.
+//! The expiry that a lease sets on the server.
 
 use std::time::Duration;
 
-use leasehold::{ErrorKind, Outcome};
+use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::{acquire_free, client, ms, redis_only};
 
@@ -22,46 +22,6 @@ async fn key_expiry_matches_the_lease() {
     let guard = lock.acquire().await.unwrap();
     assert!((1..=1_000).contains(&pttl(&mut admin, &key).await), "the renewed lease applies");
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-}
-
-#[tokio::test]
-async fn repeated_extensions_do_not_accumulate() {
-    let server = Server::start().await;
-    let mut admin = server.admin().await;
-    let client = client(&server).await;
-    let key = key(&server, "a");
-    for lock in [
-        client.lock("a").unwrap().fixed(ms(2_000)).unwrap(),
-        client.lock("a").unwrap().renewed(ms(2_000)).unwrap(),
-    ] {
-        let guard = acquire_free(&lock).await;
-        for _ in 0..100 {
-            let remaining = guard.extend_to(Duration::from_secs(10)).await.unwrap();
-            assert!(remaining <= Duration::from_secs(10));
-        }
-        assert!((5_000..=10_000).contains(&pttl(&mut admin, &key).await));
-        assert!(guard.remaining() > Duration::from_secs(4));
-        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    }
-}
-
-#[tokio::test]
-async fn extension_counts_from_now_and_never_shortens() {
-    let server = Server::start().await;
-    let mut admin = server.admin().await;
-    let client = client(&server).await;
-    let key = key(&server, "a");
-    let guard = acquire_free(&client.lock("a").unwrap().fixed(Duration::from_secs(60)).unwrap()).await;
-    let remaining = guard.extend_to(Duration::from_secs(5)).await.unwrap();
-    assert!(remaining > Duration::from_secs(30), "the result is the actual remaining lease");
-    assert!(pttl(&mut admin, &key).await > 40_000);
-    guard.extend_to(Duration::from_secs(120)).await.unwrap();
-    assert!((100_000..=120_000).contains(&pttl(&mut admin, &key).await));
-    for bad in [Duration::ZERO, ms(199), Duration::from_secs(24 * 3_600 + 1), Duration::MAX] {
-        assert_eq!(guard.extend_to(bad).await.unwrap_err().kind(), ErrorKind::Invalid, "{bad:?}");
-    }
-    assert!((100_000..=120_000).contains(&pttl(&mut admin, &key).await));
-    assert!(guard.is_held());
 }
 
 /// The lease is not rounded to whole seconds, as measured by the server's clock.

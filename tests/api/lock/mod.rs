@@ -3,10 +3,8 @@
 mod acquire;
 mod anonymous;
 mod batching;
-mod concurrency;
 mod counter_expiry;
 mod exclusion;
-mod force_release;
 mod foreign_values;
 mod guard_drop;
 mod hand_off;

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use leasehold::{Attempt, Client, ErrorKind, Guard, Held, LostReason, Outcome, Owner};
 use leasehold_testkit::Server;
 use leasehold_tests::{
-    acquire_free, client, client_builder, current_thread_runtime, ms, own_process, slow_on_memory,
+    acquire_free, client, client_builder, current_thread_runtime, ms, own_process, slow_on_memory, test_size,
 };
 use tokio::task::JoinSet;
 
@@ -92,14 +92,15 @@ async fn guard_can_be_released_from_any_task_or_thread() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn ten_thousand_tasks_do_not_block_the_runtime() {
-    const NAMES: usize = 500;
+async fn thousands_of_tasks_do_not_block_the_runtime() {
+    const TASKS_PER_NAME: usize = 20;
     slow_on_memory!();
     own_process!();
+    let names = test_size(100, 500);
     let server = Server::dedicated().await;
     // The last of 10,000 concurrent commands waits a long time for its reply.
     let client = client_builder(&server).command_timeout(Duration::from_secs(30)).connect().await.unwrap();
-    let inside: Arc<Vec<AtomicBool>> = Arc::new((0..NAMES).map(|_| AtomicBool::new(false)).collect());
+    let inside: Arc<Vec<AtomicBool>> = Arc::new((0..names).map(|_| AtomicBool::new(false)).collect());
     // Stalls if all workers are blocked.
     let ticks = Arc::new(AtomicUsize::new(0));
     let ticker = tokio::spawn({
@@ -113,26 +114,26 @@ async fn ten_thousand_tasks_do_not_block_the_runtime() {
         }
     });
     // All tasks queue before the first one acquires. A release behind 10,000 commands could outlast its grant.
-    let locks: Vec<_> = (0..NAMES).map(|n| client.lock(&format!("a{n}")).unwrap()).collect();
+    let locks: Vec<_> = (0..names).map(|n| client.lock(&format!("a{n}")).unwrap()).collect();
     let blockers = join_all(locks.iter().map(acquire_free)).await;
     let mut tasks = JoinSet::new();
-    for n in 0..10_000 {
-        let lock = locks[n % NAMES].clone();
+    for n in 0..names * TASKS_PER_NAME {
+        let lock = locks[n % names].clone();
         let inside = inside.clone();
         tasks.spawn(async move {
             let guard = lock.acquire().await.unwrap();
-            assert!(!inside[n % NAMES].swap(true, Ordering::AcqRel), "two holders");
+            assert!(!inside[n % names].swap(true, Ordering::AcqRel), "two holders");
             tokio::task::yield_now().await;
-            inside[n % NAMES].store(false, Ordering::Release);
+            inside[n % names].store(false, Ordering::Release);
             guard.release().await.unwrap()
         });
     }
     for lock in &locks {
-        until_queued(lock, (10_000 / NAMES) as u64).await;
+        until_queued(lock, TASKS_PER_NAME as u64).await;
     }
     drop(blockers);
     let outcomes = tasks.join_all().await;
-    assert_eq!(outcomes.len(), 10_000);
+    assert_eq!(outcomes.len(), names * TASKS_PER_NAME);
     let unexpected: Vec<_> = outcomes.iter().filter(|outcome| **outcome != Outcome::Released).collect();
     assert!(unexpected.is_empty(), "{} of {unexpected:?}", unexpected.len());
     assert!(ticks.load(Ordering::Relaxed) > 20, "the runtime's timer kept running");

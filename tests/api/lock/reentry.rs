@@ -1,56 +1,13 @@
 //! Re-entering a hold through its guard, its owner or its scope.
 
-use std::time::Duration;
-
 use leasehold::{ErrorKind, Outcome};
 use leasehold_testkit::{Server, stats};
 use leasehold_tests::{Limited, acquire_free, client, ms};
 
 use crate::lock::support::{TIMEOUT, assert_busy};
-use crate::support::{key, pttl};
 
 #[tokio::test]
-async fn reentry_is_explicit_and_counted_locally() {
-    let server = Server::dedicated().await;
-    let mut admin = server.admin().await;
-    let one = client(&server).await;
-    let two = client(&server).await;
-    let lock = one.lock("a").unwrap();
-    let outer = acquire_free(&lock).await;
-    assert!(assert_busy(&lock).await.holder().is_some(), "the same task does not re-enter implicitly");
-
-    let before = stats(&mut admin).await;
-    let inner = outer.reenter();
-    let by_owner = lock.acquire_as(&outer.owner()).unwrap();
-    assert_eq!((inner.token(), by_owner.token()), (outer.token(), outer.token()));
-    assert_eq!(inner.owner_id(), outer.owner_id());
-    assert_eq!(outer.release().await.unwrap(), Outcome::StillHeld);
-    drop(by_owner);
-    assert_eq!((stats(&mut admin).await - before).scripts(), 0, "re-entry sends no command");
-
-    assert!(inner.is_held() && inner.confirm().await.is_ok());
-    assert_busy(&two.lock("a").unwrap()).await;
-    assert_eq!(inner.release().await.unwrap(), Outcome::Released);
-    assert!(!two.lock("a").unwrap().no_wait().acquire().await.is_busy());
-}
-
-#[tokio::test]
-async fn inner_release_does_not_shorten_the_lease() {
-    let server = Server::start().await;
-    let mut admin = server.admin().await;
-    let client = client(&server).await;
-    let key = key(&server, "a");
-    let guard = acquire_free(&client.lock("a").unwrap().fixed(Duration::from_secs(10)).unwrap()).await;
-    let second = guard.reenter();
-    let third = guard.reenter();
-    assert_eq!(third.release().await.unwrap(), Outcome::StillHeld);
-    assert_eq!(second.release().await.unwrap(), Outcome::StillHeld);
-    assert!((5_000..=10_000).contains(&pttl(&mut admin, &key).await), "an inner release shortened the lease");
-    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-}
-
-#[tokio::test]
-async fn acquire_inside_a_scope_reenters_the_hold() {
+async fn reentry_sends_no_command_and_a_scope_covers_only_its_hold() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let one = client(&server).await;
@@ -58,6 +15,8 @@ async fn acquire_inside_a_scope_reenters_the_hold() {
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let token = guard.token();
     let before = stats(&mut admin).await;
+    assert_eq!(guard.reenter().release().await.unwrap(), Outcome::StillHeld);
+    drop(one.lock("a").unwrap().acquire_as(&guard.owner()).unwrap());
     let nested = async {
         let lock = one.lock("a").unwrap().fixed(ms(300)).unwrap();
         let inner = lock.acquire().await.unwrap();

@@ -3,12 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use leasehold::ErrorKind;
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{Limited, client, ms};
+use leasehold_tests::{Limited, client};
 
 use crate::lock::support::TIMEOUT;
-use crate::support::{DropFlag, exists, within};
+use crate::support::{DropFlag, exists};
 
 #[tokio::test]
 async fn run_releases_and_propagates_a_panic() {
@@ -54,14 +53,4 @@ async fn cancelled_run_drops_the_work_and_releases() {
     assert!(run.await.unwrap_err().is_cancelled());
     assert!(dropped.load(Ordering::SeqCst));
     eventually("the lock is released", TIMEOUT, async || !exists(&mut admin, "t:a").await).await;
-}
-
-#[tokio::test]
-async fn run_drops_work_that_hangs() {
-    let server = Server::start().await;
-    let lock = client(&server).await.lock("a").unwrap().stall_after(ms(200)).unwrap();
-    let run = lock.run(|_| std::future::pending::<()>());
-    let error = within("the work is dropped", TIMEOUT, run).await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Lost);
-    assert!(error.to_string().contains("stopped reporting progress"), "{error}");
 }

@@ -1,13 +1,11 @@
 //! Fencing tokens are exact, strictly increasing, and constant during a hold.
 
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use leasehold::{Evicted, Outcome};
 use leasehold_testkit::Server;
 use leasehold_tests::topology::is_memory;
 use leasehold_tests::{acquire_free, client, client_builder, ms, own_process, redis_only};
-use tokio::task::JoinSet;
 
 use crate::lock::support::{assert_busy, counter_key, current_hold, record};
 use crate::support::key;
@@ -100,28 +98,6 @@ async fn counter_ahead_of_the_clock_keeps_incrementing() {
         assert_eq!(guard.token().sequence(), ahead + n);
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
-}
-
-#[tokio::test]
-async fn tokens_increase_across_hand_overs() {
-    let server = Server::start().await;
-    let clients = [client(&server).await, client(&server).await, client(&server).await];
-    let tokens = Arc::new(Mutex::new(Vec::new()));
-    let mut waiters = JoinSet::new();
-    for n in 0..30 {
-        let lock = clients[n % 3].lock("a").unwrap();
-        let tokens = tokens.clone();
-        waiters.spawn(async move {
-            let guard = lock.acquire().await.unwrap();
-            tokens.lock().unwrap().push(guard.token().sequence()); // under the lock, so in hold order
-            tokio::task::yield_now().await;
-            assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-        });
-    }
-    waiters.join_all().await;
-    let tokens = tokens.lock().unwrap();
-    assert_eq!(tokens.len(), 30);
-    assert!(tokens.is_sorted_by(|a, b| a < b), "{tokens:?}");
 }
 
 /// Corresponds to `testTokenIncrease` of Redisson's fenced lock: every acquire method gets the next number.

@@ -3,16 +3,16 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use leasehold::{Outcome, Remaining};
+use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{Limited, acquire_free, client, redis_only, time_out_in_queue};
+use leasehold_tests::{Limited, acquire_free, client, redis_only};
 use tokio::task::JoinSet;
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
-/// Twenty waiters arrive from four clients in rotation.
+/// Twenty waiters arrive from four clients in rotation. The first, the last and one between them are cancelled.
 #[tokio::test]
 async fn waiters_are_served_in_arrival_order_across_clients() {
     let server = Server::dedicated().await;
@@ -34,13 +34,18 @@ async fn waiters_are_served_in_arrival_order_across_clients() {
         }));
         inspector.wait_for_queue_len("a", n + 1).await;
     }
+    let cancelled = [19, 7, 0];
+    for n in cancelled {
+        waiters.remove(n).abort();
+    }
+    inspector.wait_for_queue_len("a", waiters.len()).await;
     drop(first);
     for waiter in waiters {
         within("all waiters are served", TIMEOUT, waiter).await.unwrap();
     }
     let served = served.lock().unwrap();
     let order: Vec<usize> = served.iter().map(|(n, _)| *n).collect();
-    assert_eq!(order, (0..20).collect::<Vec<_>>());
+    assert_eq!(order, (0..20).filter(|n| !cancelled.contains(n)).collect::<Vec<_>>());
     assert!(served.is_sorted_by(|(_, one), (_, next)| one < next), "tokens grow: {served:?}");
 }
 
@@ -69,36 +74,6 @@ async fn try_neither_overtakes_nor_queues() {
     // With the lock free and the queue empty, the try succeeds.
     assert!(try_lock.no_wait().acquire().await.is_ok());
     drop(guard);
-}
-
-/// A timed-out wait reports the holder, the remaining lease and the queue position.
-#[tokio::test]
-async fn timed_out_wait_reports_its_queue_position() {
-    let server = Server::start().await;
-    let mut inspector = Inspector::on(&server).await;
-    let one = client(&server).await;
-    let two = client(&server).await;
-    let three = client(&server).await;
-    let guard = acquire_free(&one.lock("a").unwrap().label("the report").unwrap()).await;
-    let mut waiters = Vec::new();
-    for (n, waiting) in [&two, &three, &two].into_iter().enumerate() {
-        waiters.push(spawn_waiter(&mut inspector, "a", &waiting.lock("a").unwrap(), n + 1).await);
-    }
-    let lock = three.lock("a").unwrap();
-    let busy = time_out_in_queue(&lock).await;
-    assert_eq!(busy.place(), Some(4), "{busy}");
-    let holder = busy.holder().and_then(|holder| holder.client()).expect("a leasehold client holds the lock");
-    assert_eq!(holder.label(), Some("the report"));
-    assert_eq!(holder.process(), Some(std::process::id()));
-    assert_eq!(holder.owner(), guard.owner_id());
-    assert!(matches!(busy.remaining(), Remaining::For(_)));
-    // The timed-out waiter has left, and the others are still queued.
-    inspector.wait_for_queue_len("a", 3).await;
-    let _ = guard.release().await.unwrap();
-    for waiter in waiters {
-        drop(within("the next waiter acquires", TIMEOUT, waiter).await.unwrap());
-    }
-    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// A ticket is the server time of arrival. No number of short waits pushes tickets into the future.

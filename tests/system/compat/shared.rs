@@ -145,7 +145,8 @@ async fn raised_counter_applies_to_both_versions() {
 async fn old_batch_skips_shares_that_the_new_client_holds_or_awaits() {
     Pair::each_of(Snapshot::since("0.6.0"), async |Pair { mut old, new, .. }| {
         let [held, joined] = ["held", "joined"].map(|name| Resource::permits(name, 2, 3));
-        let (awaited, free) = (Resource::writer("awaited"), Resource::reader("free"));
+        let awaited = Resource::writer("awaited");
+        let free = Resource::reader("free");
         let guard = new.semaphore("held", 3).unwrap().acquire().await.unwrap();
         let owners = [&held, &joined, &awaited, &free].map(|resource| old.owner(resource));
         let (token, results) = old.gather_shares(&owners, &[]).await;

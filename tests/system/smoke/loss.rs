@@ -97,16 +97,3 @@ async fn unresponsive_server_causes_an_error() {
     })
     .await;
 }
-
-#[tokio::test]
-async fn flushed_scripts_are_reloaded() {
-    let server = Server::start().await;
-    let mut admin = server.admin().await;
-    let client = client(&server).await;
-    for _ in 0..5 {
-        let guard = acquire_free(&client.lock("a").unwrap()).await;
-        admin.call(&["SCRIPT", "FLUSH"]).await;
-        guard.confirm().await.unwrap();
-        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    }
-}

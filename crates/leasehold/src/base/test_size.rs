@@ -1,4 +1,4 @@
-//! Chooses how many cases the slowest tests run.
+//! Chooses how many cases the slowest tests run, and how large they are.
 //!
 //! `cargo test` runs a sample. CI, which sets the variable `CI`, runs all cases, and `CI_FULL=1` adds random ones.
 

@@ -15,7 +15,8 @@ impl OldClient {
 
     /// Grants one more attempt after `failed`. Returns the same as [`Self::granted_retry`].
     pub(crate) async fn retry(&mut self, lock: &Resource, failed: &Attempt) -> Option<u32> {
-        let (id, number) = (failed.id.to_string(), failed.number.to_string());
+        let id = failed.id.to_string();
+        let number = failed.number.to_string();
         let args = ["owner", &failed.owner, "id", &id, "number", &number];
         self.eval_for_retry("retry_slot", lock, &failed.slot, &args).await
     }

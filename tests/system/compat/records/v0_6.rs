@@ -78,7 +78,8 @@ async fn stored_records_are_read_as_their_release_read_them() {
 async fn a_stored_retry_allows_one_more_attempt() {
     for (_server, client, _) in restore_all().await {
         for name in JOBS {
-            let (lock, slot) = (client.lock(name).unwrap(), slot(name));
+            let lock = client.lock(name).unwrap();
+            let slot = slot(name);
             let (guard, open, attempt) = start(&lock, &slot).await;
             assert_eq!(attempt.number(), 2, "{name}");
             open.record_failure(&attempt, "failed", None).await.unwrap();
@@ -92,7 +93,8 @@ async fn a_stored_retry_allows_one_more_attempt() {
 async fn granting_a_stored_retry_again_keeps_the_count_of_attempts() {
     for (_server, client, _) in restore_all().await {
         for name in JOBS {
-            let (lock, slot) = (client.lock(name).unwrap(), slot(name));
+            let lock = client.lock(name).unwrap();
+            let slot = slot(name);
             let failure = lock.retry_job(Some(&slot)).await.unwrap().unwrap();
             assert_eq!(failure.attempt().number(), 1, "{name}");
             assert_eq!(close(&lock, &slot).await.attempt(), 2, "{name}");

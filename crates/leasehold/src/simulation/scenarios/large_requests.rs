@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::scene::Scene;
+use crate::base::test_size;
 use crate::simulation::ms;
 use crate::simulation::world::Layout;
 use crate::{Client, Error, ErrorKind};
@@ -122,6 +123,7 @@ const LOAD: Load = Load {
 
 /// Compares the holds of both sizes with those of callers that never give up.
 fn assert_keeps_half_of_the_holds(load: Load) {
+    let load = Load { duration: load.duration / test_size::choose(4, 1, 1), ..load };
     Scene::run(Layout::Standalone, async |scene| {
         let unlimited = load.without_limits().run(&scene).await;
         let limited = load.run(&scene).await;

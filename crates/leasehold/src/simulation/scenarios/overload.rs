@@ -22,6 +22,8 @@ const THOUSAND: Crowd = Crowd {
 
 const SMALL: Crowd = Crowd { callers: 64, limit: ms(100), duration: ms(400), ..THOUSAND };
 
+const MEDIUM: Crowd = Crowd { callers: 200, limit: ms(250), ..SMALL };
+
 const BOTH: &[GiveUp] = &[GiveUp::MaxWait, GiveUp::DropFuture];
 
 async fn instance(scene: &Scene, name: &str) -> Instance {
@@ -63,8 +65,9 @@ fn assert_keeps_throughput(layout: Layout, latency: (u64, u64), crowd: Crowd, wa
 }
 
 #[test]
-fn a_thousand_limited_waits_keep_a_lock_busy() {
-    assert_keeps_throughput(Layout::Standalone, (1, 2), THOUSAND, &[GiveUp::MaxWait]);
+fn limited_waits_keep_a_lock_busy() {
+    let crowd = test_size::choose(MEDIUM, THOUSAND, THOUSAND);
+    assert_keeps_throughput(Layout::Standalone, (1, 2), crowd, &[GiveUp::MaxWait]);
 }
 
 #[test]
@@ -76,14 +79,15 @@ fn limited_waits_keep_a_lock_in_a_cluster_busy() {
 }
 
 #[test]
-fn a_thousand_dropped_waits_keep_a_lock_busy() {
-    assert_keeps_throughput(Layout::Standalone, (1, 2), THOUSAND, &[GiveUp::DropFuture]);
+fn dropped_waits_keep_a_lock_busy() {
+    let crowd = test_size::choose(MEDIUM, THOUSAND, THOUSAND);
+    assert_keeps_throughput(Layout::Standalone, (1, 2), crowd, &[GiveUp::DropFuture]);
 }
 
 #[test]
 fn every_primitive_keeps_its_throughput() {
     let ways = test_size::choose(&[GiveUp::MaxWait][..], BOTH, BOTH);
-    for primitive in Primitive::ALL {
+    for primitive in test_size::sample(Primitive::ALL, 2) {
         assert_keeps_throughput(Layout::Standalone, (1, 2), Crowd { primitive, ..SMALL }, ways);
     }
 }
@@ -91,10 +95,11 @@ fn every_primitive_keeps_its_throughput() {
 /// The smaller crowd offers about twice the load that the lock can serve, so calls also end during their claim.
 #[test]
 fn every_distant_deployment_keeps_its_throughput() {
+    let ways = test_size::choose(&[GiveUp::MaxWait][..], BOTH, BOTH);
     for layout in [Layout::Sentinel, Layout::Cluster, Layout::Quorum(3)] {
         for callers in test_size::sample([27, 90], 2) {
             let crowd = Crowd { callers, limit: ms(500), duration: ms(2_500), ..SMALL };
-            assert_keeps_throughput(layout, (9, 11), crowd, BOTH);
+            assert_keeps_throughput(layout, (9, 11), crowd, ways);
         }
     }
 }

@@ -8,6 +8,7 @@ use tokio::time::{sleep, timeout};
 use super::handle::{Handle, Kind};
 use super::scene::Scene;
 use crate::Outcome;
+use crate::base::test_size;
 use crate::simulation::ms;
 use crate::simulation::world::{Failover, Layout};
 
@@ -15,12 +16,12 @@ const LEASE: Duration = Duration::from_secs(30);
 
 #[test]
 fn clients_that_connect_together_do_not_overload_the_server() {
-    const CLIENTS: usize = 100;
+    let clients = test_size::choose(20, 100, 100);
     Scene::run(Layout::Standalone, async |mut scene| {
         let holder = scene.peer("holder", scene.deployment.builder()).await;
         let hold = holder.handle("held", Kind::Lock, LEASE).acquire().await.unwrap();
         scene.world.network().machines[0].handshake_cost = ms(15);
-        let names: Vec<_> = (0..CLIENTS).map(|n| format!("c{n}")).collect();
+        let names: Vec<_> = (0..clients).map(|n| format!("c{n}")).collect();
         let peers: Vec<_> =
             names.iter().map(|name| scene.lazy_peer(name, scene.deployment.builder())).collect();
         let locks: Vec<_> =
@@ -36,7 +37,7 @@ fn clients_that_connect_together_do_not_overload_the_server() {
             sleep(LEASE).await;
             // Each client needs three connections.
             let attempts = scene.world.network().attempts - before;
-            assert!(attempts <= CLIENTS * 5, "{attempts} connection attempts");
+            assert!(attempts <= clients * 5, "{attempts} connection attempts");
             assert!(holds.iter().chain([&hold]).all(|hold| hold.operation.is_held()));
             drop(holds);
             sleep(ms(100)).await;

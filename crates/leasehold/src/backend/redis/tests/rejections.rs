@@ -169,19 +169,6 @@ async fn rejected_hand_over_publishes_nothing() {
     assert_eq!(next.next_grant().await.owner, waiter);
 }
 
-#[tokio::test]
-async fn fault_f14_scripts_are_reloaded_after_a_flush() {
-    let server = TestServer::dedicated().await;
-    let mut admin = server.admin().await;
-    let keys = keys(&server, "flush");
-    let mut client = Client::new(&server).await;
-    let (owner, _) = client.hold(&keys).await;
-    admin_call(&mut admin, &["SCRIPT", "FLUSH"]).await;
-    assert!(matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::Held { .. })));
-    admin_call(&mut admin, &["SCRIPT", "FLUSH"]).await;
-    assert!(matches!(client.release(&keys, owner).await.body, ReleaseReply::Released { .. }));
-}
-
 /// The documented ACL rule is sufficient, and the error for a missing permission quotes it.
 #[tokio::test]
 async fn fault_f34_documented_acl_rule_is_sufficient() {

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::ClientBuilder;
+use crate::base::test_size;
 
 #[test]
 fn lost_hold_does_not_affect_renewal_of_the_next() {
@@ -61,12 +62,13 @@ fn churn_loses_no_hold_and_leaves_nothing_to_renew() {
 }
 
 #[test]
-fn ten_thousand_holds_are_renewed_in_time() {
+fn thousands_of_holds_are_renewed_in_time() {
     Rig::run_with(Layout::Standalone, ClientBuilder::without_push, async |rig| {
         let tasks = rig.process.task_count();
-        let guards = hold_many(&rig.client, 10_000, LEASE).await;
+        let count = test_size::choose(2_000, 10_000, 10_000);
+        let guards = hold_many(&rig.client, count, LEASE).await;
         let calls = calls_within(&rig, LEASE / 2).await;
-        assert!(calls <= 100, "{calls} calls");
+        assert!(calls <= count / 100, "{calls} calls");
         assert!(guards.iter().all(|guard| guard.remaining() > LEASE * 2 / 3));
         let names: Vec<_> = guards.iter().map(|guard| guard.lock().to_owned()).collect();
         drop(guards);

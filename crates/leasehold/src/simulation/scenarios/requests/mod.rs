@@ -163,7 +163,7 @@ fn fault_f15_each_fault_at_each_position() {
             });
             let with_faults =
                 |message: Message| message.1.faults().into_iter().map(move |fault| (message, fault));
-            for (message, fault) in test_size::sample(messages.into_iter().flat_map(with_faults), 4) {
+            for (message, fault) in test_size::sample(messages.into_iter().flat_map(with_faults), 11) {
                 let seen = run(&mut scene, exchange, &[(message, fault)]).await;
                 assert!(seen.contains(&message), "{exchange:?} did not reach {message:?}");
             }

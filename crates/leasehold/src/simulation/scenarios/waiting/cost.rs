@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use super::*;
+use crate::base::test_size;
 
 /// Starts clients whose push connections are open. Returns their locks, and the count of their push messages.
 async fn subscribed(rig: &Rig, clients: usize) -> (Vec<Lock>, Arc<AtomicUsize>) {
@@ -23,7 +24,8 @@ async fn subscribed(rig: &Rig, clients: usize) -> (Vec<Lock>, Arc<AtomicUsize>) 
 
 #[test]
 fn hand_over_costs_two_commands_and_one_message() {
-    for (clients, count) in [(2, 2), (100, 100), (20, 1_000)] {
+    const LARGE: [(usize, usize); 3] = [(2, 2), (100, 100), (20, 1_000)];
+    for (clients, count) in test_size::choose([(2, 2), (10, 10), (5, 100)], LARGE, LARGE) {
         Rig::run(async |rig| {
             let (locks, messages) = subscribed(&rig, clients).await;
             let holder = hold(&rig.lock).await;
@@ -97,11 +99,11 @@ fn idle_waiters_send_only_rechecks() {
 
 /// The waiters start on their grants, and release them before they expire.
 #[test]
-fn ten_thousand_waits_share_one_push_connection() {
+fn waits_for_many_locks_share_one_push_connection() {
     Rig::run(async |rig| {
         let (_, holder) = rig.other().await;
         let (process, waiting) = rig.other().await;
-        let names: Vec<_> = (0..10_000).map(|n| format!("a{n}")).collect();
+        let names: Vec<_> = (0..test_size::choose(500, 10_000, 10_000)).map(|n| format!("a{n}")).collect();
         let connections = || rig.world.network().connections_of(process.host).len();
         let before = connections();
         assert!(waiting.health().await.is_push_working());
