@@ -1,4 +1,4 @@
-//! A view of a hold that does not keep it alive.
+//! A view of a hold's state and fencing token, which does not keep the hold alive.
 
 use std::fmt;
 use std::future::pending;
@@ -69,7 +69,8 @@ impl Held {
         self.record.token()
     }
 
-    /// Returns `true` while the lock is certain to be held. Sends nothing. Once it is `false`, it stays `false`.
+    /// Returns `true` until the hold is released, or the client considers it lost. Sends nothing. Once it is `false`, it
+    /// stays `false`.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

@@ -1,4 +1,4 @@
-//! The guard of a single hold.
+//! The guard of a single hold. A hold that is re-entered has several guards, and the last one releases it.
 
 use std::fmt;
 use std::ops::Deref;

@@ -1,4 +1,4 @@
-//! Polls work while its holds last, and records that it is executing, so that closing does not release them meanwhile.
+//! Polls work while its holds last. A client that is closing does not release those holds during a poll.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};

@@ -1,10 +1,4 @@
 //! Releases a hold, in the caller's task or in the background.
-//!
-//! `loss::hold_state` returns a hold's state, and first marks the hold as lost if it is past its deadline or a limit.
-//! `panic::contain` catches and logs a panic, which must not escape from a destructor.
-//!
-//! `ReleaseGuard` is unrelated to the user's guards. `min_hold` is the time after its acquisition for which a lock
-//! stays unavailable, even if it is released.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! The renewal task, which renews holds in batches, claims grants that are already in use, and expires holds. It also
-//! checks the shared holds.
+//! The renewal task, which Redisson calls the watchdog. It renews the client's holds in batches, and marks a hold as
+//! lost at its deadline. It also claims the grants on which work has started, and checks that shared holds still exist.
 
 use std::iter::repeat;
 use std::pin::pin;

@@ -1,4 +1,4 @@
-//! Implements the backend traits, with one script call per operation.
+//! Implements the backend traits, with one script call for each operation or batch of operations.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -1,4 +1,5 @@
-//! The task that owns the push connection. It connects on demand, and disconnects when idle.
+//! The task that owns the push connection, and passes its pub/sub messages to the engine. It connects on demand, and
+//! disconnects when idle.
 //!
 //! fred's subscription manager is not used, because it misaligns replies.
 

@@ -1,5 +1,6 @@
 -- Fencing tokens. ISSUE and RAISE are the public fragments in `leasehold_fencing::lua`. `fence_ttl` is how
--- long the counter outlives its last token, in ms. With '-1' it never expires, and '0' also selects plain numbering.
+-- long the counter outlives its last token, in ms. With '-1' or '0', it never expires. With '0', tokens count from 1
+-- instead of following the server's clock.
 
 -- Returns a new token as a number, or nil and an error reply. The token is at least `now`, unless `fence_ttl` is '0'.
 -- Its first write is INCR, which a full or read-only server rejects.
