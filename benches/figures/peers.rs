@@ -56,7 +56,7 @@ pub(crate) async fn delayed(results: &mut Results) -> Result<(), Failure> {
         libraries.iter().map(|library| format!("{} {}", library.name, library.version)).collect();
     results.phrase("versions", versions.join(", "));
     let throughput = bars(&libraries, |library| Spread::of(library.throughput[0].iter().copied()));
-    let title = "Uncontended throughput: 64 tasks, 0.5 ms round trip";
+    let title = "Uncontended throughput: 64 tasks, delayed link";
     results.plots.push(plot(
         "throughput",
         title,
@@ -68,7 +68,7 @@ pub(crate) async fn delayed(results: &mut Results) -> Result<(), Failure> {
         let [min, median, max] = [10, 50, 90].map(|percent| percentile(&library.hot[0].gaps, percent) * 1e3);
         Spread { min, median: if library.hot[0].starves { f64::NAN } else { median }, max }
     });
-    let title = "From a release until a waiter has the lock: 8 contenders, 0.5 ms round trip";
+    let title = "From a release until a waiter has the lock: 8 contenders, delayed link";
     results.plots.push(plot("gap", title, "ms, median with p10 to p90", Scale::Log, gaps));
     results.table("delayed", table);
     Ok(())
