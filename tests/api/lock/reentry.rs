@@ -2,7 +2,7 @@
 
 use leasehold::{ErrorKind, Outcome};
 use leasehold_testkit::{Server, stats};
-use leasehold_tests::{Limited, acquire_free, client, ms};
+use leasehold_tests::{acquire_free, client, ms};
 
 use crate::lock::support::{TIMEOUT, assert_busy};
 

@@ -72,6 +72,7 @@ fn acceptor(certificates: &Certificates) -> Result<TlsAcceptor, Box<dyn std::err
     let cert = CertificateDer::from_pem_slice(certificates.cert.as_bytes())?;
     let key = PrivateKeyDer::from_pem_slice(certificates.key.as_bytes())?;
     // Select the provider explicitly, because other crates in the build may enable a second one.
+    #[allow(deprecated, reason = "the tests need no post-quantum algorithms, and ring builds faster")]
     let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()

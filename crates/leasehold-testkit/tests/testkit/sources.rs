@@ -39,6 +39,7 @@ async fn check_tls(server: &Server) -> std::io::Result<()> {
     let ca = CertificateDer::from_pem_slice(pem).map_err(std::io::Error::other)?;
     let mut roots = RootCertStore::empty();
     roots.add(ca).map_err(std::io::Error::other)?;
+    #[allow(deprecated, reason = "the tests need no post-quantum algorithms, and ring builds faster")]
     let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
         .map_err(std::io::Error::other)?
