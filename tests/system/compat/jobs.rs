@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{ErrorKind, JobStatus, Lock, Outcome, Schedule, Slot, StopOutcome};
+use leasehold::{ErrorKind, JobStatus, Lock, Outcome, Schedule, Slot, SlotState, StopOutcome};
 
 use crate::compat::Pair;
 use crate::compat::old::{FixedSlot, JobSlot, OldClient, Resource, Retry, StartReply};
@@ -212,6 +212,22 @@ async fn each_version_continues_the_count_after_a_retry_that_the_other_has_grant
         assert_eq!(close(&job.lock, &slot).await.attempt(), 4);
         let status = job.status().await;
         assert_eq!((status.is_failed(), status.lost_runs()), (false, 1));
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn the_old_client_makes_its_first_attempt_at_once_after_work_that_could_not_start() {
+    Job::since("0.7.0", async |mut job| {
+        let (mut old_slot, slot) = night(1, 1);
+        old_slot.retry_after_ms = 3_600_000;
+        let SlotState::Open(open) = job.lock.check_slot(&slot).await.unwrap() else {
+            panic!("the slot is closed")
+        };
+        open.record_failure(&open.unstarted_attempt(), "not found", Some(127)).await.unwrap();
+        let seen = job.old.records(&job.resource, &old_slot).await.attempts;
+        assert_eq!((seen.failure.unwrap().number, seen.exit_code), (0, Some(127)));
+        assert_eq!(job.old_start(&old_slot).await.attempt().number, 1);
     })
     .await;
 }

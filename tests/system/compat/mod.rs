@@ -6,7 +6,9 @@
 mod acknowledgement;
 mod archive;
 mod exclusive;
+mod groups;
 mod jobs;
+mod missed_grants;
 mod old;
 mod push;
 mod quorum;

@@ -10,11 +10,13 @@ use std::time::Duration;
 use leasehold::{Client, Guard, Outcome, Slot};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::acquire_free;
+use leasehold_tests::inspector::Inspector;
 use tokio::task::JoinSet;
 
 use self::assemble::Library;
+use crate::compat::old::Resource;
 use crate::compat::snapshot::{Snapshot, root, sha1};
-use crate::compat::{HOUR, TIMEOUT, connect, join, quorum, raise, records, slots};
+use crate::compat::{HOUR, TIMEOUT, connect, join, quorum, raise, records, slots, withdrawal};
 
 /// Each entry point and its name in a snapshot. A script keeps the name of its first release, so that the client in
 /// `old` can run every snapshot.
@@ -107,7 +109,7 @@ async fn assert_library_sends(snapshot: &Snapshot) {
     run_every_operation(&client, server, snapshot).await;
     let quorum = quorum::connect(&servers).await;
     let guard = acquire_free(&quorum.lock("quorum").unwrap()).await;
-    let mut inspector = leasehold_tests::inspector::Inspector::on(server).await;
+    let mut inspector = Inspector::on(server).await;
     eventually("the last server has voted", TIMEOUT, async || inspector.holder("quorum").await.is_some())
         .await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -196,6 +198,23 @@ async fn run_every_operation(client: &Client, server: &Server, snapshot: &Snapsh
         tasks.spawn(async move { semaphore.acquire().await.unwrap().release().await.unwrap() });
     }
     tasks.join_all().await;
+
+    send_groups(client, server, snapshot).await;
+}
+
+/// Lets a crowd join and leave the queues of a lock and of a semaphore.
+async fn send_groups(client: &Client, server: &Server, snapshot: &Snapshot) {
+    const CROWD: usize = 512;
+    let mut inspector = Inspector::on(server).await;
+    for (resource, prefix) in [(Resource::lock("lock"), ""), (Resource::permits("crowd", 1, 1), "shares/")] {
+        let acquire = || withdrawal::acquire(client.clone(), resource.clone(), true);
+        let holder = acquire().await.unwrap();
+        let crowd: JoinSet<_> = (0..CROWD).map(|_| acquire()).collect();
+        inspector.wait_for_queue_len(&resource.name, CROWD).await;
+        drop(crowd);
+        wait_until_sent(server, snapshot, &format!("{prefix}leave_group")).await;
+        drop(holder);
+    }
 }
 
 async fn renew_raise_and_release(guard: Guard) {

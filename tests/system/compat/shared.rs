@@ -143,7 +143,7 @@ async fn raised_counter_applies_to_both_versions() {
 
 #[tokio::test]
 async fn old_batch_skips_shares_that_the_new_client_holds_or_awaits() {
-    Pair::each_of(Snapshot::since("0.6.0"), async |Pair { mut old, new, .. }| {
+    Pair::each_of(vec![Snapshot::of("0.6.0")], async |Pair { mut old, new, .. }| {
         let [held, joined] = ["held", "joined"].map(|name| Resource::permits(name, 2, 3));
         let awaited = Resource::writer("awaited");
         let free = Resource::reader("free");
@@ -169,6 +169,32 @@ async fn old_batch_skips_shares_that_the_new_client_holds_or_awaits() {
         guard.confirm().await.unwrap();
         assert_eq!(permit.release().await.unwrap(), Outcome::Released);
         assert_eq!(old.renew(&owners[1]).await, Some(token));
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn old_batch_shares_permits_with_the_new_client_unless_it_waits() {
+    Pair::each_of(Snapshot::since("0.7.0"), async |Pair { mut old, new, .. }| {
+        let resource = Resource::permits("semaphore", 1, 3);
+        let semaphore = new.semaphore("semaphore", 3).unwrap();
+        let guard = semaphore.acquire().await.unwrap();
+        let owners = [(); 3].map(|()| old.owner(&resource));
+        let (results, tokens) = old.gather_shares_0_7(&owners, &[]).await;
+        // Of the two acquisitions, only the first can have the server's time as its token.
+        assert!(matches!(&*results, "ytn" | "ttn"), "{results}");
+        let token = *tokens.last().unwrap();
+        assert!(token > guard.token().sequence());
+        let seen = semaphore.inspect().await.unwrap();
+        assert!(seen.holds().iter().any(|hold| hold.holder().token() == token));
+        assert!(semaphore.no_wait().acquire().await.is_busy());
+
+        assert_eq!(old.gather_shares_0_7(&[], &owners[..1]).await.0, "y");
+        let waiter = spawn_waiter(&mut old, &resource, async move { semaphore.acquire_many(2).await }).await;
+        assert_eq!(old.gather_shares_0_7(&owners[2..], &owners[1..2]).await.0, "nn");
+        assert!(old.release(&owners[1]).await);
+        assert!(join(waiter).await.unwrap().token().sequence() > token);
+        guard.confirm().await.unwrap();
     })
     .await;
 }

@@ -28,6 +28,8 @@ const RELEASES: &[(&str, &str)] = &[
     ("0.5.0", "65282c6ac3b56fcfea9563e1b2a29697dd2dc751"),
     // Commit 4f510e07.
     ("0.6.0", "852d86acac94d4ff920788a6c0d4df88f4b79ba2"),
+    // Commit be26b0b9.
+    ("0.7.0", "fab6d600773147f2a4d69ae803e1193f3a9ef195"),
 ];
 
 const MANIFEST: &str = "SHA1SUMS";
@@ -143,7 +145,7 @@ fn save_to_scratch(name: &str, snapshot: &Snapshot) -> (PathBuf, String) {
 #[test]
 fn every_snapshot_is_listed_and_intact() {
     let sizes: Vec<_> = Snapshot::all().iter().map(|snapshot| snapshot.0.len()).collect();
-    assert_eq!(sizes[..6], [18, 23, 31, 33, 33, 35]);
+    assert_eq!(sizes[..7], [18, 23, 31, 33, 33, 35, 39]);
     for entry in fs::read_dir(root()).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         if name.starts_with(|first: char| first.is_ascii_digit()) {

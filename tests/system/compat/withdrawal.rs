@@ -8,7 +8,7 @@ use crate::compat::snapshot::Snapshot;
 use crate::compat::{Pair, join, spawn_waiter};
 
 /// Acquires the lock named `lock`, or the only permit of the semaphore with any other name.
-async fn acquire(client: Client, resource: Resource, waits: bool) -> Result<Guard, Error> {
+pub(super) async fn acquire(client: Client, resource: Resource, waits: bool) -> Result<Guard, Error> {
     if resource.name == "lock" {
         let lock = client.lock(&resource.name)?;
         if waits { lock.acquire().await } else { lock.no_wait().acquire().await }

@@ -2681,3 +2681,8 @@ pub const FEATURES: &[&str] = &["leasehold-fencing/default", "leasehold-fencing/
 fn Lock_retry_job<'this>(this: &'this leasehold::Lock, slot: std::option::Option<&leasehold::Slot>) -> impl std::future::Future<Output = std::result::Result<std::option::Option<leasehold::FailedAttempt>, leasehold::Error>> + Send { <leasehold::Lock>::retry_job(this, slot) }
 fn blocking_Lock_retry_job<'this>(this: &'this leasehold::blocking::Lock, slot: std::option::Option<&leasehold::Slot>) -> (std::result::Result<std::option::Option<leasehold::FailedAttempt>, leasehold::Error>,) { let exact = (<leasehold::blocking::Lock>::retry_job(this, slot),); exact }
 }
+pub mod v0_7_0 {
+pub const FEATURES: &[&str] = &["leasehold-fencing/default", "leasehold-fencing/http", "leasehold-fencing/issue", "leasehold-fencing/mysql", "leasehold-fencing/object-store", "leasehold-fencing/postgres", "leasehold-fencing/redis", "leasehold-fencing/serde", "leasehold-fencing/sqlite", "leasehold-fencing/tracing", "leasehold/blocking", "leasehold/default", "leasehold/memory", "leasehold/metrics", "leasehold/schedule", "leasehold/serde", "leasehold/tls", "leasehold/tls-aws-lc", "leasehold/tls-ring", "leasehold/unix-sockets"];
+fn JobStatus_is_retry_waiting<'this>(this: &'this leasehold::JobStatus) -> (bool,) { let exact = (<leasehold::JobStatus>::is_retry_waiting(this),); exact }
+fn OpenSlot_unstarted_attempt<'this>(this: &'this leasehold::OpenSlot) -> (leasehold::SlotAttempt,) { let exact = (<leasehold::OpenSlot>::unstarted_attempt(this),); exact }
+}

@@ -15,6 +15,7 @@ mod v0_3;
 mod v0_4;
 mod v0_5;
 mod v0_6;
+mod v0_7;
 
 use leasehold_testkit::{Admin, Reply, Server};
 

@@ -48,6 +48,12 @@ impl OldClient {
     /// Acquires and releases shares in one batch. Returns the token of the acquisitions, and `y` (done) or `n`
     /// (skipped) for each operation.
     pub(crate) async fn gather_shares(&mut self, acquires: &[Owner], releases: &[Owner]) -> (u64, String) {
+        let reply = self.eval_gather_shares(acquires, releases).await;
+        let (token, results) = reply.split_at(reply.len() - acquires.len() - releases.len());
+        (token.parse().unwrap(), results.to_owned())
+    }
+
+    pub(super) async fn eval_gather_shares(&mut self, acquires: &[Owner], releases: &[Owner]) -> String {
         assert!(self.is_since_0_6(), "earlier releases batch only exclusive locks");
         let owners = || acquires.iter().chain(releases);
         let keys: Vec<_> = owners().flat_map(|owner| self.all_keys(&owner.resource)).collect();
@@ -63,8 +69,6 @@ impl OldClient {
         for (kind, share, capacity) in &shares {
             args.extend([*kind, share, capacity, LEASE, HOLDER_INFO]);
         }
-        let reply = self.eval("shares/gather", &keys, &args).await.text();
-        let (token, results) = reply.split_at(reply.len() - acquires.len() - releases.len());
-        (token.parse().unwrap(), results.to_owned())
+        self.eval("shares/gather", &keys, &args).await.text()
     }
 }

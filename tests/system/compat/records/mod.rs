@@ -8,6 +8,7 @@ mod v0_3;
 mod v0_4;
 mod v0_5;
 mod v0_6;
+mod v0_7;
 
 use std::time::Duration;
 
@@ -24,6 +25,7 @@ const RELEASES: &[(&str, &str)] = &[
     ("0.4.0", "7f0ac5b75cbfa9e6cfa7ebdf61315c8f7348be9f"),
     ("0.5.0", "f94dfeb6ccb3878a791c03bac8254a1c21c660b1"),
     ("0.6.0", "9e49e9fa732b32114db93b6347f6c7c428da5083"),
+    ("0.7.0", "3e1276e09ce8d1e636b5e74ad49c278b905a2d0f"),
 ];
 
 pub(crate) const FILE: &str = "records.json";
@@ -36,9 +38,10 @@ pub(crate) async fn record() -> String {
     let since_0_4 = v0_4::record().await;
     let since_0_5 = v0_5::record().await;
     let since_0_6 = v0_6::record().await;
+    let since_0_7 = v0_7::record().await;
     format!(
         "{{{since_0_3}, \"since_0_4\": {{{since_0_4}}}, \"since_0_5\": {{{since_0_5}}}, \
-         \"since_0_6\": {{{since_0_6}}}}}\n"
+         \"since_0_6\": {{{since_0_6}}}, \"since_0_7\": {{{since_0_7}}}}}\n"
     )
 }
 
