@@ -10,7 +10,7 @@ use sqlx::{AssertSqlSafe, Executor, MySqlPool, PgPool, Pool, query_scalar, raw_s
 
 use crate::support::databases;
 use crate::support::fence_check::{FenceCheck as _, on_each_server};
-use crate::support::released_routines::{RELEASES, ReleasedRoutines as _};
+use crate::support::released_routines::{RELEASES, Release, ReleasedRoutines as _};
 use crate::support::tokens::{token, unique_name};
 use crate::support::warnings::Warnings;
 
@@ -48,6 +48,12 @@ async fn both_postgres_files_run_as_one_migration() {
     fence.check(&mut pool.begin().await.unwrap(), &token("orders/1", 7, 1)).await.unwrap();
 }
 
+/// Returns the releases whose routines a migration replaces.
+fn outdated_releases() -> impl Iterator<Item = &'static Release> {
+    let (current, _) = DIGESTS[DIGESTS.len() - 1];
+    RELEASES.iter().filter(move |release| release.routine_version < current)
+}
+
 /// `service` may only call the `fence_check` of an earlier release. Returns whether `admin` could upgrade it.
 async fn upgrade<DB: Dialect>(admin: &Pool<DB>, service: &Pool<DB>) -> bool {
     let fence = SqlFence::<DB>::new("orders");
@@ -65,7 +71,7 @@ async fn upgrade<DB: Dialect>(admin: &Pool<DB>, service: &Pool<DB>) -> bool {
 
 #[tokio::test]
 async fn upgrade_keeps_the_grants_in_postgres() {
-    for release in RELEASES {
+    for release in outdated_releases() {
         let Some((admin, _database)) = databases::postgres().await else { return };
         raw_sql("ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
             .execute(&admin)
@@ -97,7 +103,7 @@ async fn is_mariadb(pool: &MySqlPool) -> bool {
 
 #[tokio::test]
 async fn upgrade_keeps_the_grants_in_mariadb_and_is_left_to_the_user_in_mysql() {
-    for release in RELEASES {
+    for release in outdated_releases() {
         for (admin, _database) in databases::mariadb_and_mysql().await {
             admin.install_routines_of(release).await;
             let service = connect_as_service(&admin, "DO 1").await;

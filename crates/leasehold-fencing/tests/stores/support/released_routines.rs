@@ -5,6 +5,7 @@ use sqlx::{AssertSqlSafe, MySqlPool, PgPool, query_scalar, raw_sql};
 /// The files with which a release installs its routines.
 pub(crate) struct Release {
     version: &'static str,
+    pub(crate) routine_version: u32,
     postgres: &'static str,
     mysql: &'static [&'static str],
 }
@@ -12,6 +13,7 @@ pub(crate) struct Release {
 /// Version 1 of `fence_check`.
 pub(crate) const V0_5: Release = Release {
     version: "0.5.0",
+    routine_version: 1,
     postgres: include_str!("released/0.5.0/postgres_fence_check.sql"),
     mysql: &[include_str!("released/0.5.0/mysql_fence_check.sql")],
 };
@@ -19,6 +21,7 @@ pub(crate) const V0_5: Release = Release {
 /// Version 2 of `fence_check`, and the first `fence_prune`.
 const V0_6: Release = Release {
     version: "0.6.0",
+    routine_version: 2,
     postgres: include_str!("released/0.6.0/postgres_fence_check.sql"),
     mysql: &[
         include_str!("released/0.6.0/mysql_fence_check.sql"),
@@ -26,8 +29,19 @@ const V0_6: Release = Release {
     ],
 };
 
+/// Version 3 of both routines.
+const V0_7: Release = Release {
+    version: "0.7.0",
+    routine_version: 3,
+    postgres: include_str!("released/0.7.0/postgres_fence_check.sql"),
+    mysql: &[
+        include_str!("released/0.7.0/mysql_fence_check.sql"),
+        include_str!("released/0.7.0/mysql_fence_prune.sql"),
+    ],
+};
+
 /// Each release that changed a routine, oldest first. Entries are only ever added.
-pub(crate) const RELEASES: &[Release] = &[V0_5, V0_6];
+pub(crate) const RELEASES: &[Release] = &[V0_5, V0_6, V0_7];
 
 pub(crate) trait ReleasedRoutines {
     /// Replaces the installed routines with those of `release`.
@@ -69,6 +83,10 @@ fn released_routines_are_intact() {
         "32f517882ff7c09a7c50a65d8f872a517cfb9dbd",
         "f7f0d13f3a08207ef0e7bef6f79efbf8ff775fef",
         "320baa47a23b4bff7cd01304e56e23bce781298d",
+        // 0.7.0
+        "a0c6af894d64d70df492a4824c69ead06a9221e5",
+        "14de921bc1f7bd6274797ef810ab9269f4a5f0be",
+        "95ac09994027ed44ad1305796b5e2315077241af",
     ];
     assert_eq!(digests, expected);
 }
