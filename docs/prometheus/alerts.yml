@@ -105,6 +105,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot renew its holds. Check its connection to the server.'
 
+      # A short stall ends before this fires.
+      - alert: LeaseholdServerOverloaded
+        expr: increase(leasehold_unsent_calls_total[3m]) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} fails calls because its server is overloaded or unreachable.'
+
       # The second part detects a new counter, as for `LeaseholdHoldLost`.
       - alert: LeaseholdWorkAbandoned
         expr: |

@@ -242,3 +242,14 @@ tests:
         expr: *firing
         exp_samples:
           - { labels: '{alertname="LeaseholdJobStillPaused",name="forgotten"}', value: 1 }
+
+  - name: lasting overload warns, and one stall does not
+    interval: 1m
+    input_series:
+      - { series: 'leasehold_unsent_calls_total{instance="overloaded"}', values: 0+100x10 }
+      - { series: 'leasehold_unsent_calls_total{instance="stalled"}', values: 0 0 500x8 }
+    promql_expr_test:
+      - eval_time: 7m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="LeaseholdServerOverloaded"}', value: 1 }

@@ -162,6 +162,12 @@ async fn trigger_every_metric(totals: &mut Totals) {
     totals.wait_for("leasehold_holds_at_risk{class=orders}", 1.0).await;
     totals.wait_for_nonzero("leasehold_renewals_total{outcome=failed}").await;
     totals.wait_for_nonzero("leasehold_script_calls_total{script=renew,outcome=failed}").await;
+    let unsent = client.lock("unsent").unwrap().metrics_class("unsent").max_wait(Duration::ZERO);
+    eventually("a call is not sent", SOON, async || {
+        unsent.acquire().await.unwrap_err().to_string().contains("overloaded")
+    })
+    .await;
+    totals.wait_for("leasehold_unsent_calls_total{class=unsent}", 1.0).await;
     server.resume().await;
     totals.wait_for("leasehold_holds_at_risk{class=orders}", 0.0).await;
     let _ = guard.release().await;

@@ -52,6 +52,20 @@ async fn every_kind_of_hold_outlasts_a_blocked_runtime() {
     }
 }
 
+/// The blocked runtime has more calls than a window admits, and reads none of their replies.
+#[tokio::test]
+async fn the_calls_of_a_blocked_runtime_leave_room_for_other_runtimes() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let locks: Vec<_> = (0..3_000).map(|index| client.lock(&format!("order:{index}")).unwrap()).collect();
+    let mut calls: Vec<_> = locks.iter().map(|lock| Box::pin(lock.acquire())).collect();
+    for call in &mut calls {
+        assert!(futures_util::FutureExt::now_or_never(call).is_none());
+    }
+    let other = client.lock("other").unwrap();
+    thread::spawn(move || drop(current_thread_runtime().block_on(acquire_free(&other)))).join().unwrap();
+}
+
 /// The worker that receives the reply runs the job, and no other worker takes over the I/O driver.
 #[tokio::test(flavor = "multi_thread", worker_threads = 8)]
 async fn a_hold_outlasts_one_blocked_worker_of_eight() {

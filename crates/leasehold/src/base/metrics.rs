@@ -71,6 +71,11 @@ impl Drop for AcquireTimer<'_> {
     }
 }
 
+/// A call has ended while it waited in the client for its server, without having sent a request.
+pub(crate) fn call_unsent(class: &Class) {
+    record!(counter!("leasehold_unsent_calls_total", class.labels(&[])).increment(1));
+}
+
 pub(crate) fn waiters_changed(class: &Class, by: i8) {
     record!(gauge!("leasehold_waiters", class.labels(&[])).increment(by));
 }

@@ -13,8 +13,8 @@ use super::shutdown::ShutdownHooks;
 use super::state::{
     CleanupQueue, Lateness, PendingRequests, ReleaseJob, SpawnedTasks, Table, WarningLimit, Watches,
 };
-use crate::backend::api::{Backend, BackendError};
-use crate::base::{Background, Backoff, Clock, Keys, Moment, OwnerId, Rng};
+use crate::backend::api::{Admit, Backend, BackendError, Priority};
+use crate::base::{Arrival, Background, Backoff, Clock, Keys, Moment, OwnerId, Rng};
 use crate::types::{Error, ErrorKind, Phase};
 
 /// The client options that the engine uses.
@@ -63,6 +63,8 @@ pub(crate) struct Context {
     pub(super) abandoned_work: Mutex<WarningLimit>,
     /// Limits how often the client warns that it has given up a background release.
     pub(super) failed_releases: Mutex<WarningLimit>,
+    /// Limits how often the client warns that a waiting call retries because the server is unavailable.
+    pub(super) outage_retries: Mutex<WarningLimit>,
     /// The mutex does not poison. A panic during an update can affect one owner, but must not stop all others.
     table: Arc<Mutex<Table>>,
     /// The counter that makes each of this client's owner IDs unique.
@@ -103,6 +105,7 @@ impl Context {
             lateness: Mutex::default(),
             abandoned_work: Mutex::default(),
             failed_releases: Mutex::default(),
+            outage_retries: Mutex::default(),
             table,
             next_owner: AtomicU64::new(1),
             process_id: background.process_id(),
@@ -157,11 +160,13 @@ impl Context {
         tokio::time::sleep(self.retry_delay(retry)).await;
     }
 
-    /// Waits for a connection during an outage. Callers do this before they mark a request as in flight in the table,
-    /// because a call that is cancelled after that must send a release, in case the request has reached the server.
-    pub(super) async fn ready(&self, keys: &Keys) -> Result<(), BackendError> {
-        let Some(reconnect) = self.backend.ready(keys, self.settings.command_timeout) else { return Ok(()) };
-        reconnect.await
+    /// Waits for room in the server's window for a recheck or a cleanup, which precede new calls.
+    pub(super) async fn admit_under_way(&self, keys: &Keys) -> Result<(), BackendError> {
+        let priority = Priority::UnderWay;
+        if self.backend.try_admit(keys, priority) {
+            return Ok(());
+        }
+        self.backend.admit(Admit { keys, priority, arrival: Arrival::at(self.now()) }).await
     }
 
     /// Passes a release to the cleanup task. The table must not be locked, because a runtime that is shutting down

@@ -12,7 +12,7 @@ use super::single::Guard;
 use super::spawn::{spawn, while_scope_is_held};
 use super::work::{Executing, while_held};
 use crate::base::LostReason;
-use crate::engine::{IfAbandoned, WorkKind};
+use crate::engine::{self, IfAbandoned, WorkKind};
 use crate::types::{Done, Error};
 
 impl Held {
@@ -124,7 +124,7 @@ impl Guard {
         work: impl FnOnce() -> W,
     ) -> Result<W::Output, LostReason> {
         let executing = self.begin_work(if_abandoned);
-        let work = SCOPE.scope(self.scope_of_work(), async { work().await });
+        let work = SCOPE.scope(self.scope_of_work(), engine::as_work(async { work().await }));
         // The work is dropped at the end of this statement, before it is recorded as finished.
         let result = while_held(pin!(work.instrument(self.span())), || self.state(), self.ended()).await;
         executing.finish();
@@ -171,7 +171,7 @@ impl AllGuard {
         work: impl FnOnce(AllHeld) -> W,
     ) -> Result<Done<W::Output>, Error> {
         let executing = self.begin_work(if_abandoned);
-        let work = SCOPE.scope(self.scope_of_work(), async { work(self.held()).await });
+        let work = SCOPE.scope(self.scope_of_work(), engine::as_work(async { work(self.held()).await }));
         let result = while_held(pin!(work.instrument(self.span())), || self.state(), self.ended()).await;
         if result.is_ok() {
             executing.finish();

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 use super::attempt::Start;
 use super::open_slot::{OpenSlot, SlotState};
-use crate::engine::IfAbandoned;
+use crate::engine::{self, IfAbandoned};
 use crate::guard::held::SlotWork;
 use crate::guard::{Guard, Held};
 use crate::job_records::{Once, Ran, Slot, SlotAttempt, Success};
@@ -95,6 +95,10 @@ impl Lock {
 
     /// Acquires the lock if the slot is open, and starts an attempt.
     pub(crate) async fn enter_slot(&self, slot: &Slot) -> Result<Entry, Error> {
+        engine::as_one_call(self.check_and_start(slot)).await
+    }
+
+    async fn check_and_start(&self, slot: &Slot) -> Result<Entry, Error> {
         let mut slot = slot.clone();
         let mut retry = 0_u32;
         // This is the `max_wait` limit for all steps together, not a hold's deadline. `reply` allows a request a grace

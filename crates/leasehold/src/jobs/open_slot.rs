@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::backend::api::{SlotOp, SlotRecords};
 use crate::base::ServerTime;
+use crate::engine;
 use crate::job_records::attempt::Retry;
 use crate::job_records::fixed_slot::FixedSlot;
 use crate::job_records::rules::start::{Refusal, StartRequest};
@@ -52,6 +53,7 @@ impl Lock {
     /// Checks a slot, and pins `slot` to the period or occurrence that the server's time selects. A retry after an
     /// error thus checks the same slot, even if the next one has begun by then.
     pub(super) async fn check_and_pin(&self, slot: &mut Slot) -> Result<SlotState, Error> {
+        engine::admit_slot_check(&self.driver.context, &self.spec).await?;
         // The slot's key depends on the server's time, and a script must be given its keys in advance. The time is
         // therefore read with a separate request.
         let now = if slot.needs_time() {

@@ -4,8 +4,9 @@ use std::pin::pin;
 use std::time::Duration;
 
 use super::lock::Lock;
+use crate::backend::api::BackendError;
 use crate::base::Moment;
-use crate::engine::{MAX_AGE_OF_BUSY, Patience, TimeLimit};
+use crate::engine::{self, MAX_AGE_OF_BUSY, Patience, TimeLimit};
 use crate::types::{Error, ErrorKind};
 
 /// The time limit of one call on a handle.
@@ -71,6 +72,9 @@ impl<'a> Deadline<'a> {
             TimeLimit::after(Some(left)).run_with_grace(&driver.context, &spec.keys, pin!(request)).await;
         reply.unwrap_or_else(|| {
             let server = driver.context.backend.address_of(&spec.keys);
+            if engine::is_call_unsent() {
+                return Err(Error::from(BackendError::overloaded(&server)).with_lock(self.lock.name()));
+            }
             let message = format!("{server} did not reply before the time limit");
             Err(Error::new(ErrorKind::TimedOut, message).with_lock(self.lock.name()).with_may_have_run(true))
         })

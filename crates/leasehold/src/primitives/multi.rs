@@ -173,6 +173,10 @@ impl AllLocks {
 
     #[tracing::instrument(name = "acquire", level = "debug", skip_all, fields(locks = ?self))]
     async fn acquire_with(&self, reentry: Reentry) -> Result<AllGuard, Error> {
+        engine::as_one_call(self.try_and_wait(reentry)).await
+    }
+
+    async fn try_and_wait(&self, reentry: Reentry) -> Result<AllGuard, Error> {
         let deadline = Deadline::start(&self.locks[0]);
         // The metrics count one acquisition per lock.
         let timers: Vec<_> = self.locks.iter().map(|lock| AcquireTimer::begin(&lock.spec.class)).collect();

@@ -52,6 +52,9 @@ impl Lock {
     ///
     /// # Overload
     ///
+    /// If the server cannot keep up with this client's requests, a call waits in the client, within the bounds above. If
+    /// its request is never sent, it fails with [`TimedOut`](crate::ErrorKind::TimedOut).
+    ///
     /// While more calls arrive than a lock can serve, its queue grows until the waiters reach their limits. Callers
     /// with a shorter limit than the others then always give up before their turn, so give all callers the same limit.
     ///
@@ -77,7 +80,7 @@ impl Lock {
     /// reply is never reported as busy, and anything that the request may have written is removed in the background.
     ///
     /// Each attempt gets the whole [command timeout](crate::ClientBuilder::command_timeout), so the call outlasts a short
-    /// stall of the server. A caller with a deadline should use [`max_wait`](Self::max_wait) instead, also with zero.
+    /// stall of the server. It waits as long for an overloaded server. A caller with a deadline should use [`max_wait`](Self::max_wait) instead, also with zero.
     #[doc(alias("try_lock", "tryLock"))]
     #[must_use = "this returns a new handle and leaves the original unchanged"]
     pub fn no_wait(&self) -> Self {

@@ -90,6 +90,14 @@ impl BackendError {
         Self::maybe_applied(BackendErrorKind::TimedOut, message)
     }
 
+    /// Creates the error for a request that was never sent, because the server has not answered earlier ones.
+    pub(crate) fn overloaded(address: &str) -> Self {
+        let message = format!(
+            "{address} did not reply in time, so the request was not sent; the server is overloaded or unreachable"
+        );
+        Self::not_applied(BackendErrorKind::TimedOut, message)
+    }
+
     /// Creates the error for an operation that a quorum cannot perform.
     pub(crate) fn unsupported() -> Self {
         let message = "a quorum does not support this operation; use a client for a single server";

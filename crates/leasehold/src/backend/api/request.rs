@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::base::{Keys, OwnerId};
+use crate::base::{Arrival, Keys, OwnerId};
 use crate::types::limits::RW_CAPACITY;
 
 /// How long a tombstone lasts. It must outlast any request that is delayed in the network.
@@ -37,6 +37,23 @@ impl Share {
     pub(crate) fn is_hold(self) -> bool {
         self.count > 0
     }
+}
+
+/// Asks for room in the window of the server that stores a lock.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Admit<'a> {
+    pub(crate) keys: &'a Keys,
+    pub(crate) priority: Priority,
+    pub(crate) arrival: Arrival,
+}
+
+/// Decides which request is admitted first while a window is full.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Priority {
+    /// A recheck, a withdrawal, a cleanup, or a later step of work that has been admitted.
+    UnderWay,
+    /// The first request of a call.
+    New,
 }
 
 #[derive(Debug, Clone, Copy)]

@@ -21,7 +21,7 @@ use super::reply::{
     AcquireAllReply, AcquireReply, ChangeReply, Ownership, ReleaseReply, Reply, ShareState, VoteReply,
 };
 use super::request::{
-    Acquire, AcquireAll, Adopt, Change, Claim, RaiseToken, Release, Renew, RequestStop, Vote,
+    Acquire, AcquireAll, Admit, Adopt, Change, Claim, Priority, RaiseToken, Release, Renew, RequestStop, Vote,
 };
 use super::slot::{SlotReply, SlotRequest};
 use super::status::{Capabilities, ShardStatus};
@@ -110,6 +110,17 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// Returns `None` if requests for this lock can be sent now. During an outage, returns a call that completes
     /// when they can.
     fn ready<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>>;
+
+    /// Counts one request against the window of the lock's server, and returns `true`, if the window has room. The
+    /// current task must then send its request at once. The default suits a backend that cannot be overloaded.
+    fn try_admit(&self, _keys: &Keys, _priority: Priority) -> bool {
+        true
+    }
+
+    /// Like [`try_admit`](Self::try_admit), but waits for room. Fails if the server stops replying.
+    async fn admit(&self, _request: Admit<'_>) -> Result<()> {
+        Ok(())
+    }
 
     /// Returns when the lock's server would reply to a request that was sent at its latest reply, and took as long. On a
     /// quorum, returns when a majority would have replied.

@@ -16,9 +16,9 @@ use super::state::QuorumState;
 use super::votes::Votes;
 use super::{acquire, inspect, release, renew};
 use crate::backend::api::{
-    Acquire, AcquireReply, Backend, BackendError, Call, Capabilities, Claim, Delivery, Describe, Mode,
-    Ownership, Page, Position, RaiseToken, Release, ReleaseReply, Renew, Reply, RequestStop, Result,
-    ScanStep, ShardStatus, Target, Timeout, Voter,
+    Acquire, AcquireReply, Admit, Backend, BackendError, Call, Capabilities, Claim, Delivery, Describe, Mode,
+    Ownership, Page, Position, Priority, RaiseToken, Release, ReleaseReply, Renew, Reply, RequestStop,
+    Result, ScanStep, ShardStatus, Target, Timeout, Voter,
 };
 use crate::backend::redis::{Connector, Endpoint};
 use crate::base::{Keys, Moment};
@@ -80,6 +80,13 @@ impl Quorum {
             return Err(no_majority(&state.members, &failures).without_effect());
         }
         Ok(Arc::new(quorum))
+    }
+
+    /// Returns the server whose window admits the quorum's calls, which is normally the leader. If each server admitted
+    /// calls, they would choose different ones under overload, and no call would get a majority.
+    fn admitting_server(&self, keys: &Keys) -> Option<&Arc<dyn Voter>> {
+        let timeout = self.state.connector.config.command_timeout;
+        self.backends(self.state.available()).find(|backend| backend.ready(keys, timeout).is_none())
     }
 
     fn backends(&self, servers: impl IntoIterator<Item = usize>) -> impl Iterator<Item = &Arc<dyn Voter>> {
@@ -213,6 +220,23 @@ impl Backend for Quorum {
             }
             Ok(())
         }))
+    }
+
+    fn try_admit(&self, keys: &Keys, priority: Priority) -> bool {
+        self.admitting_server(keys).is_none_or(|backend| backend.try_admit(keys, priority))
+    }
+
+    async fn admit(&self, request: Admit<'_>) -> Result<()> {
+        let mut result = Ok(());
+        // A server that has stopped replying is no longer ready, so the next attempt waits for another one.
+        for _ in self.state.all() {
+            let Some(backend) = self.admitting_server(request.keys) else { break };
+            result = backend.admit(request).await;
+            if result.is_ok() {
+                break;
+            }
+        }
+        result
     }
 
     /// Subscribes on the first server that accepts, because that server will be the leader.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tracing::{debug, warn};
 
+use super::admission::Entry;
 use super::retry::may_retry;
 use super::time_limit::TimeLimit;
 use crate::backend::api::{BackendError, BackendErrorKind};
@@ -54,6 +55,8 @@ pub(crate) struct Acquisition<'a> {
     pub(super) limit: TimeLimit,
     /// The same limit on the client's clock, to judge whether a reply is recent enough to report the lock as busy.
     pub(super) limit_at: Moment,
+    /// Admits the call's requests to the server's window.
+    pub(super) entry: Entry<'a>,
     /// The lock was found taken, so the metrics count this acquisition as a waiter.
     is_blocked: bool,
     /// When the call began, for the elapsed time in errors and logs.
@@ -76,6 +79,7 @@ impl<'a> Acquisition<'a> {
             // The backend warns if a failover would outlast this lease.
             context.backend.note_renewed_lease(spec.lease);
         }
+        let started = context.now();
         let mut acquisition = Self {
             context,
             spec,
@@ -84,7 +88,8 @@ impl<'a> Acquisition<'a> {
             limit: TimeLimit::default(),
             limit_at: Moment::NEVER,
             is_blocked: false,
-            started: context.now(),
+            entry: Entry::new(context, spec, started),
+            started,
             registered: false,
             changed_server: false,
             is_spawned_work: context.spawned.has_current_task(),
@@ -228,15 +233,20 @@ impl<'a> Acquisition<'a> {
 
     /// Sends one acquire request. Its result is reflected in [`stage`](Self::stage). With `Purpose::Try`, a busy lock
     /// is only reported. With the other purposes, the owner joins the queue.
-    pub(crate) async fn send(&self, purpose: Purpose) {
-        let ready = self.context.ready(&self.spec.keys).await;
+    pub(crate) async fn send(&mut self, purpose: Purpose) {
+        let ready = self.entry.until_connected().await;
         self.send_if_ready(purpose, ready).await;
     }
 
     /// Like [`send`](Self::send), for a caller that has already waited for a connection. `ready` is the result of that
     /// wait, and an error in it counts as a failed request.
-    pub(super) async fn send_if_ready(&self, purpose: Purpose, ready: Result<(), BackendError>) {
+    pub(super) async fn send_if_ready(&mut self, purpose: Purpose, mut ready: Result<(), BackendError>) {
         let Self { context, spec, owner, .. } = *self;
+        // Admission comes before the request is recorded, so the wait uses up no lease and needs no cleanup.
+        if ready.is_ok() && !self.entry.try_admit() {
+            let Some(admitted) = Box::pin(self.wait_for_room()).await else { return };
+            ready = admitted;
+        }
         // A call that does not wait always sends its own request. The last try of a waiter may join a group.
         let may_be_grouped = ready.is_ok() && (purpose != Purpose::Try || self.is_blocked);
         let call = {
@@ -256,6 +266,23 @@ impl<'a> Acquisition<'a> {
         };
         // Updates the owner's stage and ticket from the result, and delivers any grants to other waiters.
         call.finish(context, result);
+    }
+
+    /// Waits for room in the server's window. Returns `None` if the owner gets a result first, or the client is closed.
+    async fn wait_for_room(&mut self) -> Option<Result<(), BackendError>> {
+        let Self { context, owner, .. } = *self;
+        let needs_no_request = poll_fn(|task| match context.table().pending(owner.count) {
+            Some(pending) if matches!(pending.stage, Stage::Waiting) => {
+                pending.waker = Some(task.waker().clone());
+                Poll::Pending
+            }
+            _ => Poll::Ready(()),
+        });
+        tokio::select! {
+            biased;
+            () = needs_no_request => None,
+            admitted = self.entry.wait_for_room() => Some(admitted),
+        }
     }
 
     /// Sleeps while a background task has a request of the owner to send or to finish. The sleep also ends if the owner

@@ -110,6 +110,9 @@ impl Acquisition<'_> {
     /// Returns the error for a call whose time has run out before the server replied.
     pub(super) fn no_reply_error(&self) -> Error {
         let server = self.context.backend.address_of(&self.spec.keys);
+        if !self.entry.is_admitted() {
+            return self.error(BackendError::overloaded(&server));
+        }
         let message = format!("{server} did not reply before the time limit");
         self.error(BackendError::maybe_applied(BackendErrorKind::TimedOut, message))
     }

@@ -14,10 +14,10 @@ use crate::types::Error;
 
 /// Waits for a connection. Before the call's first request, also waits for the releases that it must not overtake. The
 /// caller handles an error as the failure of its request.
-pub(super) async fn ready(acquisition: &Acquisition<'_>) -> Result<(), BackendError> {
+pub(super) async fn ready(acquisition: &mut Acquisition<'_>) -> Result<(), BackendError> {
     let Acquisition { context, spec, .. } = *acquisition;
     let releases = if acquisition.is_first_request() { conflicting_releases(context, spec) } else { None };
-    context.ready(&spec.keys).await?;
+    acquisition.entry.until_connected().await?;
     context.until_attempted(&spec.keys, releases).await;
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! Operations that run in the caller's task.
 
 pub(super) mod acquisition;
+pub(super) mod admission;
 pub(super) mod busy;
 pub(super) mod change;
 pub(super) mod claim;

@@ -39,10 +39,11 @@ pub(crate) async fn try_acquire_all(
         // Waits for this client's background releases of the lock, which would otherwise make it look busy.
         context.earlier_releases(&spec.keys).await;
     }
+    all[0].entry.limit_to_attempts();
     let mut retry = 0;
     loop {
-        // During an outage, this waits for a connection, so the retry below needs no backoff.
-        match context.ready(&first.keys).await {
+        // This waits for a connection and for room in its window, so the retry below needs no backoff.
+        match all[0].entry.admit_when_connected().await {
             Ok(()) => {}
             Err(error) if error.is_temporary() && may_retry(retry) => {
                 retry += 1;

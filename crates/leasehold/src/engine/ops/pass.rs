@@ -32,6 +32,9 @@ pub(crate) async fn pass(
 ) -> Result<Acquired<()>, Error> {
     let mut acquisition = Acquisition::new(context, spec)?;
     acquisition.limit_to(patience.time_limit());
+    if patience == Patience::NoWait {
+        acquisition.entry.limit_to_attempts();
+    }
     // Registers the owner before its first request, because a push message can arrive before the reply.
     acquisition.become_waiter();
     let limit = acquisition.limit;

@@ -117,7 +117,7 @@ fn is_out_of_time(acquisition: &Acquisition<'_>) -> Result<bool, Error> {
 
 /// Sleeps until the owner's stage needs action, and begins its withdrawal if the time limit passes first.
 async fn withdraw_at_limit(
-    acquisition: &Acquisition<'_>,
+    acquisition: &mut Acquisition<'_>,
     progress: Option<&mut Progress<'_>>,
 ) -> Result<(), Error> {
     if acquisition.limit.run(next_stage(acquisition, progress)).await.is_some() {
@@ -223,8 +223,12 @@ async fn back_off_or_fail(
     let owner = acquisition.owner;
     if !error.is_temporary() {
         return Err(acquisition.error(error));
-    } else if *retry == 0 {
-        warn!(lock, %owner, fault = %error, "the server is unavailable; retrying");
+    }
+    let context = acquisition.context;
+    // The number of calls that have begun to retry since the last warning, if another warning is due.
+    let calls = if *retry == 0 { context.outage_retries.lock().count(context.now()) } else { None };
+    if let Some(calls) = calls {
+        warn!(lock, %owner, calls, fault = %error, "the server is unavailable; retrying");
     } else {
         debug!(lock, %owner, fault = %error, retry, "the server is still unavailable");
     }

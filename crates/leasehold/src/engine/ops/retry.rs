@@ -8,7 +8,7 @@ use crate::engine::context::Context;
 use crate::types::{Error, Phase};
 
 /// How often a request is attempted before its error is returned to the caller.
-const MAX_ATTEMPTS: u32 = 3;
+pub(super) const MAX_ATTEMPTS: u32 = 3;
 
 /// Whether another attempt may follow attempt number `attempt`, counted from zero.
 pub(crate) fn may_retry(attempt: u32) -> bool {

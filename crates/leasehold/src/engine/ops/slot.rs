@@ -5,12 +5,13 @@
 
 use tracing::debug;
 
-use super::retry::send_with_retries;
+use super::admission::Entry;
+use super::retry::{may_retry, send_with_retries};
 use crate::backend::api::{BackendError, SlotOp, SlotRecords, SlotReply, SlotRequest};
 use crate::base::{Keys, Kind};
 use crate::engine::context::Context;
 use crate::engine::events::loss;
-use crate::engine::state::Record;
+use crate::engine::state::{Record, Spec};
 use crate::types::{Error, Phase};
 
 /// Sends a request that needs no hold, and returns the records that the server has for the job and the slot.
@@ -26,6 +27,24 @@ pub(crate) async fn slot_request(
     match send_with_retries(context, keys, phase(op), request).await? {
         SlotReply::Records(records) => Ok(records),
         SlotReply::NotHeld(_) => Err(failed(BackendError::unexpected_reply("the request has no owner"))),
+    }
+}
+
+/// Waits until the server has room for the first request of a call that checks a slot.
+pub(crate) async fn admit_slot_check(context: &Context, spec: &Spec) -> Result<(), Error> {
+    context.ensure_not_forked()?;
+    let started = context.now();
+    let mut entry = Entry::new(context, spec, started);
+    entry.limit_to_attempts();
+    let mut attempt = 0;
+    loop {
+        match entry.admit_when_connected().await {
+            Err(error) if error.is_temporary() && may_retry(attempt) => attempt += 1,
+            result => {
+                return result
+                    .map_err(|error| context.annotate(error.into(), &spec.keys, Phase::Inspect, started));
+            }
+        }
     }
 }
 

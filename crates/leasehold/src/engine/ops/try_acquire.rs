@@ -25,6 +25,9 @@ pub(crate) async fn try_acquire(
 ) -> Result<Acquired, Error> {
     let mut acquisition = Acquisition::new(context, spec)?;
     acquisition.limit_to(within);
+    if within.is_none() {
+        acquisition.entry.limit_to_attempts();
+    }
     let limit = acquisition.limit;
     let call = async {
         // Waits for this client's background releases of the lock, which would otherwise make it look busy.

@@ -23,6 +23,9 @@ use crate::engine::state::{Demand, Groups, ReleaseJob};
 /// The most releases in flight. A low limit would make releasing many locks on a distant server slow.
 const MAX_IN_FLIGHT: usize = 1_024;
 
+/// The releases of holds and grants may exceed that limit, because all other jobs may be waiting for a full window.
+const MAX_WITH_HOLDS: usize = 2 * MAX_IN_FLIGHT;
+
 /// The most releases that wait to be sent, which bounds memory during a long outage. Newer ones are dropped and left to
 /// expire: an older owner is more likely to have acquired or queued before the outage, and so to need its release.
 /// The limit applies separately to the groups of each name.
@@ -104,7 +107,9 @@ pub(crate) async fn run(
 /// The jobs that are not in flight.
 #[derive(Default)]
 struct Unsent<'a> {
-    /// The single jobs that have not been tried.
+    /// The releases of holds and grants that have not been tried.
+    holds: VecDeque<ActiveJob<'a>>,
+    /// The other single jobs that have not been tried.
     backlog: VecDeque<ActiveJob<'a>>,
     /// The single jobs that wait for a retry or for their server.
     failing: VecDeque<ActiveJob<'a>>,
@@ -121,8 +126,11 @@ impl<'a> Unsent<'a> {
         let is_grouped = active.job.may_be_grouped
             && context.backend.group_ops(&keys).is_some()
             && self.demand.note_request(&keys, now).has_crowd(now);
-        let waiting =
-            if is_grouped { self.groups.unsent(&keys) } else { self.backlog.len() + self.failing.len() };
+        let waiting = if is_grouped {
+            self.groups.unsent(&keys)
+        } else {
+            self.holds.len() + self.backlog.len() + self.failing.len()
+        };
         if waiting >= MAX_BACKLOG {
             report_failure(
                 context,
@@ -131,21 +139,29 @@ impl<'a> Unsent<'a> {
             );
         } else if is_grouped {
             self.groups.push(&keys, active);
-        } else {
+        } else if active.job.may_be_grouped {
             self.backlog.push_back(active);
+        } else {
+            self.holds.push_back(active);
         }
     }
 
     /// Returns the next single job that may start while `in_flight` others are. New jobs start before retries. Once half
     /// of the capacity is in use, a job whose server is unreachable waits with the retries.
     fn next_single(&mut self, in_flight: usize) -> Option<ActiveJob<'a>> {
-        if in_flight >= MAX_IN_FLIGHT {
-            return None;
-        } else if in_flight < MAX_WITH_FAILING {
-            return self.backlog.pop_front().or_else(|| self.failing.pop_front());
+        if in_flight < MAX_WITH_FAILING {
+            return self
+                .holds
+                .pop_front()
+                .or_else(|| self.backlog.pop_front())
+                .or_else(|| self.failing.pop_front());
         }
         loop {
-            let active = self.backlog.pop_front()?;
+            let active = match self.holds.front() {
+                Some(_) if in_flight < MAX_WITH_HOLDS => self.holds.pop_front(),
+                _ if in_flight < MAX_IN_FLIGHT => self.backlog.pop_front(),
+                _ => None,
+            }?;
             if !active.is_unreachable() {
                 return Some(active);
             }
@@ -158,6 +174,7 @@ impl<'a> Unsent<'a> {
     /// and no longer delays the closing.
     fn give_up(&mut self) {
         self.failing.clear();
+        self.holds.retain(|active| !active.is_unreachable());
         self.backlog.retain(|active| !active.is_unreachable());
         self.groups.retain(|active| active.failures == 0 && !active.is_unreachable());
     }

@@ -42,14 +42,23 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
         while in_flight.len() < MAX_IN_FLIGHT
             && let Some(owner) = next_owner(context, &mut requeueing)
         {
-            // The table was unlocked after the owner was chosen, so it may have left, won or sent its own request.
-            let call =
-                AcquireCall::begin(context, &mut context.table(), context.owner_id(owner), Purpose::Recheck);
-            if let Some(call) = call {
-                in_flight.push(async move { call.finish(context, call.send(context).await) });
-            }
+            in_flight.push(recheck(context, owner));
         }
     }
+}
+
+/// Repeats the request of a waiter, once the server's window has room for it.
+async fn recheck(context: &Context, owner: u64) {
+    let Some(spec) = context.table().pending(owner).map(|pending| pending.spec.clone()) else { return };
+    let admitted = context.admit_under_way(&spec.keys).await;
+    // The table was unlocked after the owner was chosen, so it may have left, won or sent its own request.
+    let call = AcquireCall::begin(context, &mut context.table(), context.owner_id(owner), Purpose::Recheck);
+    let Some(call) = call else { return };
+    let result = match admitted {
+        Ok(()) => call.send(context).await,
+        Err(error) => Err(error),
+    };
+    call.finish(context, result);
 }
 
 /// Returns the next waiter whose recheck is due, or else one that must rejoin the queue of a `requeueing` lock.

@@ -32,7 +32,11 @@ pub(super) async fn attempt<'a>(active: ActiveJob<'a>, stop: &CancellationToken)
     {
         return Next::Done;
     }
-    let result = send_release(context, job).await;
+    let admitted = if job.may_be_grouped { context.admit_under_way(&job.keys).await } else { Ok(()) };
+    let result = match admitted {
+        Ok(()) => send_release(context, job).await,
+        Err(error) => Err(error),
+    };
     let next = settle(active, result, stop);
     if let Next::Retry(active) = &next {
         active.back_off(stop).await;

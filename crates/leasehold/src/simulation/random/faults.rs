@@ -7,6 +7,7 @@ use tokio::time::sleep;
 
 use super::fleet::Fleet;
 use super::plan::{Plan, Severity};
+use super::surge;
 use super::workload::NAMES;
 use crate::simulation::history::History;
 use crate::simulation::world::{Deployment, Failover, Host, Layout, Process, PushFault, RequestFault, World};
@@ -87,7 +88,7 @@ impl Injector<'_> {
             };
             let connections = world.network().connections_of(process.host);
             let connection = self.rng.choice(connections.iter().copied());
-            match self.rng.u8(..10) {
+            match self.rng.u8(..11) {
                 0 => {
                     note("pause");
                     process.pause_for(duration).await;
@@ -125,6 +126,10 @@ impl Injector<'_> {
                     world.network().latency = 1..=self.rng.u64(20..600);
                     sleep(duration).await;
                     world.network().latency = 1..=self.plan.max_latency;
+                }
+                8 => {
+                    note("more calls than the servers can answer");
+                    surge::run(world, self.history, &fleet.members[index]).await;
                 }
                 _ => {
                     note("lost, delayed and repeated messages");

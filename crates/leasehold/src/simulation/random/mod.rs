@@ -6,6 +6,7 @@ mod plan;
 mod rush;
 mod slots;
 mod stops;
+mod surge;
 mod traffic;
 mod work;
 mod workload;
@@ -179,7 +180,7 @@ fn check_idle(world: &World, deployment: &Deployment, Member { process, .. }: &M
     let most_connections = primaries * 3 + sentinels * 2 + usize::from(deployment.layout == Layout::Cluster);
     let connections = world.network().connections_of(process.host).len();
     assert!(connections <= most_connections, "{} has {connections} connections while idle", process.name);
-    // The engine has five tasks, the router one, each primary seven, and each connection one.
+    // The engine has five tasks, the router one, each primary nine, and each connection one.
     let tasks = process.task_count();
-    assert!(tasks <= 6 + primaries * 7 + connections, "{} has {tasks} tasks while idle", process.name);
+    assert!(tasks <= 6 + primaries * 9 + connections, "{} has {tasks} tasks while idle", process.name);
 }

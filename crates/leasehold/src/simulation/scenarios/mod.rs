@@ -1,5 +1,6 @@
 //! Fixed workloads with chosen faults.
 
+mod admission;
 mod arrival_order;
 mod clock;
 mod cluster_batches;

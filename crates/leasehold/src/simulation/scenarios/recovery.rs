@@ -109,7 +109,7 @@ fn a_wait_without_a_reply_names_the_primary_of_its_lock() {
             sleep(ms(100)).await;
 
             let error = lock.max_wait(ms(300)).acquire().await.unwrap_err().to_string();
-            let expected = format!("lock \"a\": redis-{shard}a:6379 did not reply before the time limit");
+            let expected = format!("lock \"a\": redis-{shard}a:6379 did not reply in time");
             assert!(error.starts_with(&expected), "{error}");
         });
     }

@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
-use leasehold_model::{ClientId, Mode, Server};
+use leasehold_model::{Bytes, ClientId, Mode, Server};
 
 /// The wall clock at the start of a simulation, in microseconds: 2031-05-17 00:00 UTC.
 const START: i64 = 1_936_742_400_000_000;
+
+/// A batch costs as much as one call for this many of its keys.
+const KEYS_PER_CALL: u32 = 6;
 
 /// The connection on which the simulation itself sends commands.
 pub(super) const ADMIN: ClientId = 1;
@@ -24,6 +27,8 @@ pub(in crate::simulation) struct Machine {
     pub(in crate::simulation) refuses_logins: bool,
     /// How long the server is busy with each new connection.
     pub(in crate::simulation) handshake_cost: Duration,
+    /// How long the server is busy with a script call for one lock. A lock in a batch takes about half as long.
+    pub(in crate::simulation) request_cost: Duration,
     /// How much longer than other packets a request to this server takes.
     pub(in crate::simulation) request_delay: Duration,
     /// How far the wall clock is ahead, in milliseconds.
@@ -44,6 +49,7 @@ impl Machine {
             is_frozen: false,
             refuses_logins: false,
             handshake_cost: Duration::ZERO,
+            request_cost: Duration::ZERO,
             request_delay: Duration::ZERO,
             clock_offset: 0,
             first_micros: i64::try_from(index % 10).unwrap() * 100,
@@ -55,6 +61,18 @@ impl Machine {
         let mut server = Server::new(&format!("{run_id:032x}00000000"), mode);
         server.connect(ADMIN);
         self.server = Some(server);
+    }
+
+    /// Makes the server busy for as long as it takes to run `command`.
+    pub(super) fn spend_time_on(&mut self, command: &[Bytes], now: Duration) {
+        if self.request_cost.is_zero() || !command[0].starts_with(b"EVAL") {
+            return;
+        }
+        let keys: u32 = str::from_utf8(&command[2]).unwrap().parse().unwrap();
+        // Timers have a resolution of a millisecond, in which a busy server runs several calls.
+        let was_idle = self.busy_until + Duration::from_millis(1) <= now;
+        let start = if was_idle { now } else { self.busy_until };
+        self.busy_until = start + self.request_cost * (keys / KEYS_PER_CALL).max(1);
     }
 
     /// Reads the wall clock in microseconds. Simulated time has only milliseconds, so each reading adds a microsecond.

@@ -21,13 +21,13 @@ use crate::backend::api::{
     Vote, VoteReply, Voter,
 };
 use crate::backend::api::{
-    BackendErrorKind, Describe, Page, RequestStop, ScanStep, SlotOp, SlotReply, SlotRequest,
+    Admit, BackendErrorKind, Describe, Page, Priority, RequestStop, ScanStep, SlotOp, SlotReply, SlotRequest,
 };
 use crate::backend::redis::codec::reply::Batched;
 use crate::backend::redis::codec::{Args, BatchOp, reply, request, slot};
 use crate::backend::redis::conn::Link;
 use crate::backend::redis::scripts::{SCRIPTS, Script};
-use crate::base::{Keys, Moment, OwnerId};
+use crate::base::{Arrival, Keys, Moment, OwnerId};
 use crate::types::Topology;
 use crate::types::{Inspection, Seen, SeenShares};
 use fred::bytes::Bytes;
@@ -245,6 +245,7 @@ impl Backend for RedisNode {
                 }
                 Batched::Skipped(_) => {}
             }
+            state.admission.force(link);
         }
         let args = || state.encoder.acquire(&request, request.is_unsubscribed || self.polls(keys));
         let sent = Instant::now();
@@ -343,6 +344,16 @@ impl Backend for RedisNode {
             return None;
         }
         Some(Box::pin(async move { self.state.session(link, timeout).await.map(drop) }))
+    }
+
+    fn try_admit(&self, _: &Keys, priority: Priority) -> bool {
+        self.state.admission.try_admit(self.state.links.nearest(), priority)
+    }
+
+    async fn admit(&self, request: Admit<'_>) -> Result<()> {
+        let NodeState { admission, links, closed, .. } = &*self.state;
+        let admitted = closed.run_until_cancelled(admission.admit(links.nearest(), request)).await;
+        admitted.unwrap_or_else(|| Err(BackendError::closed()))
     }
 
     fn subscribe<'a>(&'a self, keys: &'a Keys, _: Duration) -> Option<Call<'a, ()>> {
@@ -463,6 +474,13 @@ impl ExtendedOps for RedisNode {
 #[async_trait]
 impl Voter for RedisNode {
     async fn vote(&self, request: &Vote, timeout: Duration) -> Result<Reply<VoteReply>> {
+        // The quorum has admitted the call on one server. Each server also bounds the votes that it has not answered.
+        if !self.try_admit(&request.keys, Priority::UnderWay) {
+            let arrival = Arrival::at(self.state.clock.now());
+            let admit = self.admit(Admit { keys: &request.keys, priority: Priority::UnderWay, arrival });
+            let admitted = tokio::time::timeout(self.state.adapt(timeout), admit).await;
+            admitted.map_err(|_| BackendError::overloaded(self.address()))??;
+        }
         reply::vote(self.call(&SCRIPTS.vote, timeout, || self.state.encoder.vote(request)).await?, request)
     }
 

@@ -9,6 +9,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
+use super::admission::{Admission, monitor};
 use super::backend::RedisNode;
 use super::hazards::Reported;
 use super::push_state::{PushState, TrackingTarget};
@@ -138,6 +139,7 @@ impl Connector {
                 trouble,
                 clock.clone(),
             ),
+            admission: Admission::new(clock.clone()),
             clock: clock.clone(),
             dialer,
             encoder: Encoder::new(client, &prefix, config.fence_ttl, config.redisson),
@@ -166,6 +168,7 @@ impl Connector {
         let mut tasks = vec![
             background.spawn(supervise::run(Arc::clone(&state), Link::Background)),
             background.spawn(batch::run(Arc::clone(&state), Link::Background)),
+            background.spawn(monitor::run(Arc::clone(&state), Link::Background)),
             background.spawn(subscriber::run(Arc::clone(&state), pushes.clone())),
             background.spawn(tracking::run(Arc::clone(&state), pushes, tracking_queue)),
         ];
@@ -178,6 +181,7 @@ impl Connector {
         if let Some(executor) = foreground {
             tasks.push(executor.start(Box::pin(supervise::run(Arc::clone(&state), Link::Foreground))));
             tasks.push(executor.start(Box::pin(batch::run(Arc::clone(&state), Link::Foreground))));
+            tasks.push(executor.start(Box::pin(monitor::run(Arc::clone(&state), Link::Foreground))));
         }
         Ok(Arc::new(RedisNode { state, tasks: Mutex::new(tasks) }))
     }

@@ -1,8 +1,8 @@
 //! The backend for one server.
 //!
 //! A node has up to two command connections and one push connection. Each command connection has a
-//! [supervisor](supervise) and a [batching task](batch). The [subscriber] owns the push connection, and one more
-//! task enables [tracking] of renewed keys. If replicas must [acknowledge] holds, that has its own
+//! [supervisor](supervise), a [batching task](batch) and a [monitor](admission::monitor) of its window. The
+//! [subscriber] owns the push connection, and one more task enables [tracking] of renewed keys. If replicas must [acknowledge] holds, that has its own
 //! connection and task. The tasks share a [`NodeState`](state::NodeState), and end when the
 //! node is closed or dropped.
 //!
@@ -12,6 +12,7 @@
 
 mod ack_job;
 mod acknowledge;
+mod admission;
 pub(super) mod backend;
 mod batch;
 pub(super) mod batch_queue;

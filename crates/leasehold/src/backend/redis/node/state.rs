@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::ack_job::Job;
+use super::admission::{Admission, Mark, Sample};
 use super::batch_queue::BatchQueue;
 use super::hazards::Reported;
 use super::push_state::{PushState, PushStatus, TrackingTarget};
@@ -25,7 +26,7 @@ use crate::backend::redis::conn::{
     Connection, Endpoint, Handshake, Link, Links, NodeConfig, Purpose, Session,
 };
 use crate::backend::redis::scripts::Script;
-use crate::base::{Clock, Rng, metrics};
+use crate::base::{Clock, Moment, Rng, metrics};
 use crate::types::Topology;
 
 /// From this round trip on, a script's first call on a connection carries its source. That costs a few kilobytes,
@@ -50,6 +51,7 @@ pub(super) struct NodeState {
     pub(super) encoder: Encoder,
     pub(super) errors: ErrorDecoder,
     pub(super) links: Links,
+    pub(super) admission: Admission,
     /// One queue per link.
     pub(super) batches: [BatchQueue; 2],
     pub(super) push: PushState,
@@ -167,9 +169,7 @@ impl NodeState {
         match self.closed.run_until_cancelled(timeout(self.adapt(limit), usable)).await {
             None => Err(BackendError::closed()),
             Some(Ok(result)) => result,
-            Some(Err(_)) if links.is_open(link) => {
-                Err(BackendError::timed_out(self.address()).without_effect())
-            }
+            Some(Err(_)) if links.is_open(link) => Err(BackendError::overloaded(self.address())),
             Some(Err(_)) => {
                 let cause = links.failure().unwrap_or_else(|| self.errors.disconnected());
                 let kind = match cause.kind {
@@ -230,6 +230,7 @@ impl NodeState {
             None => Box::pin(self.session(link, limit.overdue_after)).await?,
         };
         let mut with_source = self.links.round_trip() >= SLOW_LINK && session.is_first_use(&script.sha);
+        let mark = self.admission.mark(link);
         let started = self.clock.now();
         let result = loop {
             let (command, arguments) = args().into_command(script, with_source);
@@ -238,9 +239,18 @@ impl NodeState {
                 result => break result,
             }
         };
+        if is_reply(&result) {
+            self.note_answered(link, mark, started);
+        }
         metrics::script_call(script.name, result.is_ok());
         tracing::trace!(script = script.name, took = ?self.clock.now().since(started), ok = result.is_ok(), "script");
         result.map_err(|error| self.failed(&error))
+    }
+
+    /// Tells the link's window of the reply to a command that was sent at `sent`.
+    pub(super) fn note_answered(&self, link: Link, mark: Mark, sent: Moment) {
+        let sample = Sample { mark, sent, received: self.clock.now(), round_trip: self.links.round_trip() };
+        self.admission.note_reply(link, sample);
     }
 
     /// Sends a command that is not a script, over the background link if that is usable.

@@ -17,7 +17,8 @@ use crate::backend::api::{
     RaiseToken, Redirect, Release, ReleaseReply, Renew, Reply, Result, ShardStatus, ShareState, Timeout,
 };
 use crate::backend::api::{
-    Capabilities, Describe, Key, Page, Position, RequestStop, ScanStep, SlotReply, SlotRequest,
+    Admit, Capabilities, Describe, Key, Page, Position, Priority, RequestStop, ScanStep, SlotReply,
+    SlotRequest,
 };
 use crate::backend::redis::node::backend::RedisNode;
 use crate::base::{Keys, Kind, Moment, OwnerId};
@@ -246,6 +247,17 @@ impl Backend for Router {
         Some(Box::pin(
             self.call(keys, timeout, move |node| async move { finish(node.ready(keys, timeout)).await }),
         ))
+    }
+
+    fn try_admit(&self, keys: &Keys, priority: Priority) -> bool {
+        let map = self.routes.map.borrow();
+        let node = map.owner(keys).and_then(|shard| shard.opened());
+        node.is_some_and(|node| node.try_admit(keys, priority))
+    }
+
+    async fn admit(&self, request: Admit<'_>) -> Result<()> {
+        let timeout = self.routes.connector.config.command_timeout;
+        self.call(request.keys, timeout, |node| async move { node.admit(request).await }).await
     }
 
     fn subscribe<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>> {

@@ -284,6 +284,8 @@ impl Network {
             };
             return self.reply(id, Inbound::Frame(reply));
         }
+        let now = self.now();
+        self.machines[index].spend_time_on(&command, now);
         let is_known = self.with_server(index, |server| {
             let is_known = server.clients().any(|open| open == id);
             server.request(id, command);

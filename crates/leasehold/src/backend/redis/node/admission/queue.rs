@@ -1,0 +1,103 @@
+//! The requests that wait for room in one window, and their order.
+//!
+//! Work that is under way goes first. New calls are queued by name, as FQ-CoDel queues packets by flow. A name that
+//! still has calls after its turn is *hot*, and the hot names take turns. While other names wait too, each of the two
+//! classes gets every second turn.
+
+use std::collections::HashMap;
+
+use crate::backend::api::{Admit, Priority};
+use crate::base::{Arrival, Keys, LocalQueue, Moment};
+
+pub(super) struct Queue<T> {
+    under_way: LocalQueue<T>,
+    new_calls: HashMap<Keys, Name<T>>,
+    /// The names that have not had a turn, by the arrival of their first call.
+    cold_names: LocalQueue<Keys>,
+    /// The other names, by their latest turn.
+    hot_names: LocalQueue<Keys>,
+    turns: u64,
+}
+
+struct Name<T> {
+    calls: LocalQueue<T>,
+    is_hot: bool,
+    /// The name's position in `cold_names` or `hot_names`.
+    position: Arrival,
+}
+
+impl<T> Default for Queue<T> {
+    fn default() -> Self {
+        Self {
+            under_way: LocalQueue::default(),
+            new_calls: HashMap::new(),
+            cold_names: LocalQueue::default(),
+            hot_names: LocalQueue::default(),
+            turns: 0,
+        }
+    }
+}
+
+impl<T> Queue<T> {
+    pub(super) fn is_empty(&self) -> bool {
+        self.under_way.is_empty() && self.new_calls.is_empty()
+    }
+
+    pub(super) fn has_work_under_way(&self) -> bool {
+        !self.under_way.is_empty()
+    }
+
+    pub(super) fn push(&mut self, Admit { keys, priority, arrival }: Admit<'_>, request: T) {
+        if priority == Priority::UnderWay {
+            return self.under_way.push(arrival, request);
+        }
+        let name = self.new_calls.entry(keys.clone()).or_insert_with(|| {
+            self.cold_names.push(arrival, keys.clone());
+            Name { calls: LocalQueue::default(), is_hot: false, position: arrival }
+        });
+        name.calls.push(arrival, request);
+    }
+
+    /// Removes a request whose call has ended, if it is still queued.
+    pub(super) fn give_up(&mut self, Admit { keys, priority, arrival }: Admit<'_>, now: Moment) -> Option<T> {
+        if priority == Priority::UnderWay {
+            // Some of these belong to background tasks, which never give up, so they stay in order.
+            return self.under_way.remove(arrival);
+        }
+        let name = self.new_calls.get_mut(keys)?;
+        let request = name.calls.give_up(arrival, now);
+        if name.calls.is_empty() {
+            if name.is_hot {
+                self.hot_names.remove(name.position);
+            } else {
+                self.cold_names.give_up(name.position, now);
+            }
+            self.new_calls.remove(keys);
+        }
+        request
+    }
+
+    pub(super) fn pop_under_way(&mut self, now: Moment) -> Option<T> {
+        self.under_way.pop(now)
+    }
+
+    pub(super) fn pop(&mut self, now: Moment) -> Option<T> {
+        self.pop_under_way(now).or_else(|| self.pop_new(now))
+    }
+
+    fn pop_new(&mut self, now: Moment) -> Option<T> {
+        let is_hot_turn = self.cold_names.is_empty() || (self.turns % 2 == 1 && !self.hot_names.is_empty());
+        let keys = if is_hot_turn { self.hot_names.pop(now) } else { self.cold_names.pop(now) }?;
+        self.turns += 1;
+        let name = self.new_calls.get_mut(&keys)?;
+        let request = name.calls.pop(now);
+        if name.calls.is_empty() {
+            self.new_calls.remove(&keys);
+        } else {
+            name.is_hot = true;
+            name.position = Arrival::at(now);
+            self.hot_names.push(name.position, keys);
+        }
+        request
+    }
+}

@@ -1,0 +1,76 @@
+//! A queue of calls that wait in the client, and the rule that chooses the next one.
+//!
+//! Calls are served oldest first. Under overload, however, the oldest call is always about to give up, and whatever it
+//! gets is wasted. Once a call has given up, the queue therefore serves the newest. The exception is a call that has
+//! outlived the one that gave up: it has a longer limit or none, and would otherwise starve.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use super::clock::Moment;
+
+/// Calls with the same limit give up at slightly different ages, because timers are late.
+const TIMER_SLACK: Duration = Duration::from_millis(10);
+
+/// A call's position in a queue. A call that has to wait again keeps it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Arrival {
+    pub(crate) at: Moment,
+    /// Orders the calls that arrive at the same time.
+    id: u64,
+}
+
+impl Arrival {
+    /// Returns a position that no other call has.
+    pub(crate) fn at(at: Moment) -> Self {
+        static NEXT_ID: AtomicU64 = AtomicU64::new(0);
+        Self { at, id: NEXT_ID.fetch_add(1, Ordering::Relaxed) }
+    }
+}
+
+pub(crate) struct LocalQueue<T> {
+    calls: BTreeMap<Arrival, T>,
+    /// How long the latest call that gave up had waited. It is forgotten when the queue runs empty.
+    give_up_age: Option<Duration>,
+}
+
+impl<T> Default for LocalQueue<T> {
+    fn default() -> Self {
+        Self { calls: BTreeMap::new(), give_up_age: None }
+    }
+}
+
+impl<T> LocalQueue<T> {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.calls.is_empty()
+    }
+
+    pub(crate) fn push(&mut self, arrival: Arrival, call: T) {
+        if self.calls.is_empty() {
+            self.give_up_age = None;
+        }
+        self.calls.insert(arrival, call);
+    }
+
+    /// Removes a call without changing the order of the others.
+    pub(crate) fn remove(&mut self, arrival: Arrival) -> Option<T> {
+        self.calls.remove(&arrival)
+    }
+
+    /// Removes a call that has given up.
+    pub(crate) fn give_up(&mut self, arrival: Arrival, now: Moment) -> Option<T> {
+        let call = self.calls.remove(&arrival)?;
+        self.give_up_age = Some(now.since(arrival.at));
+        Some(call)
+    }
+
+    /// Removes and returns the call that is served next.
+    pub(crate) fn pop(&mut self, now: Moment) -> Option<T> {
+        let oldest_age = now.since(self.calls.first_key_value()?.0.at);
+        let oldest_will_give_up =
+            self.give_up_age.is_some_and(|age| oldest_age <= age + age / 4 + TIMER_SLACK);
+        let next = if oldest_will_give_up { self.calls.pop_last() } else { self.calls.pop_first() };
+        next.map(|(_, call)| call)
+    }
+}

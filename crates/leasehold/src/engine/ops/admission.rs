@@ -1,0 +1,148 @@
+//! Waits for room in the server's window before a call sends a request.
+//!
+//! Only the first request of a call competes with new calls. To refuse a later one would waste what the server has
+//! already done for the call, and so would refusing a lock that the work under another lock needs.
+
+use std::cell::Cell;
+
+use tokio::task::futures::TaskLocalFuture;
+
+use super::retry::MAX_ATTEMPTS;
+use crate::backend::api::{Admit, BackendError, Priority};
+use crate::base::{Arrival, Moment, metrics};
+use crate::engine::context::Context;
+use crate::engine::state::Spec;
+
+tokio::task_local! {
+    /// The state of the call of several steps, or of the work under a hold, that the task is running.
+    static ENCLOSING: Cell<Enclosing>;
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Enclosing {
+    /// No request of the enclosing call has been admitted.
+    New,
+    UnderWay,
+    /// One call is waiting with the priority of the enclosing work. Only one may at a time, or work that makes thousands
+    /// of concurrent calls would starve the client's other calls.
+    Lent,
+}
+
+/// Runs a call of several steps. Once the first is admitted, the others precede new calls.
+pub(crate) fn as_one_call<F: Future>(steps: F) -> TaskLocalFuture<Cell<Enclosing>, F> {
+    ENCLOSING.scope(Cell::new(Enclosing::New), steps)
+}
+
+/// Runs the work under a hold, whose calls precede new ones.
+pub(crate) fn as_work<F: Future>(work: F) -> TaskLocalFuture<Cell<Enclosing>, F> {
+    ENCLOSING.scope(Cell::new(Enclosing::UnderWay), work)
+}
+
+/// Returns `true` inside [`as_one_call`] if no step has sent a request.
+pub(crate) fn is_call_unsent() -> bool {
+    enclosing() == Some(Enclosing::New)
+}
+
+fn enclosing() -> Option<Enclosing> {
+    ENCLOSING.try_with(Cell::get).ok()
+}
+
+/// Changes the state of the enclosing call or work, if there is one in the state `from`. Returns whether there was.
+fn advance(from: Enclosing, to: Enclosing) -> bool {
+    enclosing() == Some(from) && ENCLOSING.try_with(|state| state.set(to)).is_ok()
+}
+
+/// Admits the requests of one call.
+pub(super) struct Entry<'a> {
+    context: &'a Context,
+    spec: &'a Spec,
+    /// A call that has to wait again after an outage keeps its position.
+    arrival: Arrival,
+    /// If no request is admitted after this is set, the metrics count the call as unsent.
+    has_waited: bool,
+    is_admitted: bool,
+    /// The call does not wait for its lock and has no time limit, so it waits for room only until this time.
+    gives_up_at: Moment,
+}
+
+impl<'a> Entry<'a> {
+    pub(super) fn new(context: &'a Context, spec: &'a Spec, now: Moment) -> Self {
+        let arrival = Arrival::at(now);
+        Self { context, spec, arrival, has_waited: false, is_admitted: false, gives_up_at: Moment::NEVER }
+    }
+
+    /// Limits the wait for room to the time that the call's attempts would take if the server did not reply.
+    pub(super) fn limit_to_attempts(&mut self) {
+        self.gives_up_at =
+            self.arrival.at + self.context.settings.command_timeout.saturating_mul(MAX_ATTEMPTS);
+    }
+
+    pub(super) fn is_admitted(&self) -> bool {
+        self.is_admitted
+    }
+
+    /// Waits for a connection during an outage. Callers do this before they mark a request as in flight in the table,
+    /// because a call that is cancelled after that must send a release, in case the request has reached the server.
+    pub(super) async fn until_connected(&mut self) -> Result<(), BackendError> {
+        let timeout = self.context.settings.command_timeout;
+        let Some(reconnect) = self.context.backend.ready(&self.spec.keys, timeout) else { return Ok(()) };
+        self.has_waited = true;
+        reconnect.await
+    }
+
+    /// Returns `true` if the window has room, in which case the caller must send its request at once.
+    pub(super) fn try_admit(&mut self) -> bool {
+        let is_under_way = self.is_admitted || enclosing() == Some(Enclosing::UnderWay);
+        let priority = if is_under_way { Priority::UnderWay } else { Priority::New };
+        let has_room = self.context.backend.try_admit(&self.spec.keys, priority);
+        if has_room {
+            self.note_admitted();
+        }
+        has_room
+    }
+
+    /// Waits for a connection and for room, after which the caller must send its request at once.
+    pub(super) async fn admit_when_connected(&mut self) -> Result<(), BackendError> {
+        self.until_connected().await?;
+        if self.try_admit() { Ok(()) } else { Box::pin(self.wait_for_room()).await }
+    }
+
+    /// Waits for room, after [`try_admit`](Self::try_admit) has found none.
+    pub(super) async fn wait_for_room(&mut self) -> Result<(), BackendError> {
+        let Self { context, spec, arrival, .. } = *self;
+        self.has_waited = true;
+        let loan = (!self.is_admitted && advance(Enclosing::UnderWay, Enclosing::Lent)).then(|| Loan);
+        let priority = if self.is_admitted || loan.is_some() { Priority::UnderWay } else { Priority::New };
+        tokio::select! {
+            biased;
+            result = context.backend.admit(Admit { keys: &spec.keys, priority, arrival }) => result?,
+            () = context.clock.sleep_until(self.gives_up_at), if !self.is_admitted => {
+                return Err(BackendError::overloaded(&context.backend.address_of(&spec.keys)));
+            }
+        }
+        self.note_admitted();
+        Ok(())
+    }
+
+    fn note_admitted(&mut self) {
+        self.is_admitted = true;
+        advance(Enclosing::New, Enclosing::UnderWay);
+    }
+}
+
+impl Drop for Entry<'_> {
+    fn drop(&mut self) {
+        if self.has_waited && !self.is_admitted {
+            metrics::call_unsent(&self.spec.class);
+        }
+    }
+}
+
+/// Returns the priority to the enclosing work when it is dropped.
+struct Loan;
+
+impl Drop for Loan {
+    fn drop(&mut self) {
+        advance(Enclosing::Lent, Enclosing::UnderWay);
+    }
+}
