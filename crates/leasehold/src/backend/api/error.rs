@@ -93,7 +93,7 @@ impl BackendError {
     /// Creates the error for a request that was never sent, because the server has not answered earlier ones.
     pub(crate) fn overloaded(address: &str) -> Self {
         let message = format!(
-            "{address} did not reply in time, so the request was not sent; the server is overloaded or unreachable"
+            "{address} did not reply in time, so this attempt was not sent; the server is overloaded or unreachable"
         );
         Self::not_applied(BackendErrorKind::TimedOut, message)
     }

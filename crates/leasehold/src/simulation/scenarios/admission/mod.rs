@@ -49,7 +49,8 @@ impl Shop {
             peers.push(if let Layout::Quorum(_) = scene.deployment.layout {
                 scene.quorum_peer(&name, scene.deployment.quorum_builder().settle(Duration::ZERO)).await
             } else {
-                scene.peer(&name, scene.deployment.builder()).await
+                // A simulated ping waits behind the requests of all connections, and would raise an adaptive timeout.
+                scene.peer(&name, scene.deployment.builder().command_timeout(SECOND)).await
             });
         }
         Self { peers, wait, orders: Arc::default(), finished: Arc::default(), errors: Arc::default() }

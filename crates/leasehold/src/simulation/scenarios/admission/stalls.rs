@@ -8,22 +8,27 @@ use crate::{ErrorKind, Slot};
 
 const RATE: u32 = CAPACITY * 4 / 5;
 
+/// The orders are on one shard of a cluster, where they cannot share a batch.
 #[test]
 fn a_service_returns_to_its_full_rate_after_a_stall() {
-    for (clients, wait) in test_size::sample([(4, Wait::MaxWait), (4, Wait::Timeout), (20, Wait::NoWait)], 3)
+    for (clients, wait) in test_size::sample([(4, Wait::MaxWait), (4, Wait::Timeout), (20, Wait::MaxWait)], 3)
     {
-        Scene::run(Layout::Standalone, async |scene| {
+        Scene::run(Layout::Cluster, async |scene| {
             slow_down_servers(&scene);
             let shop = Shop::open(&scene, clients, wait).await;
-            let job = hold(&shop.peers[0].client().lock("job").unwrap().renewed(SECOND * 6).unwrap()).await;
-            shop.sell(RATE, SECOND).await;
+            let name = |order| {
+                let mut names = (0..).map(|suffix| format!("order:{order}:{suffix}"));
+                names.find(|name| scene.deployment.shard_of(name) == 0).unwrap()
+            };
+            let job = shop.peers[0].client().lock(&name(u64::MAX)).unwrap();
+            let job = hold(&job.renewed(SECOND * 7).unwrap()).await;
+            shop.sell_with(RATE, SECOND, name).await;
             scene.world.network().machines[0].is_frozen = true;
-            shop.sell(RATE, SECOND * 3).await;
+            shop.sell_with(RATE, SECOND * 3, name).await;
             scene.world.network().machines[0].is_frozen = false;
-            shop.sell(RATE, SECOND * 2).await;
-            shop.errors.lock().clear();
+            shop.sell_with(RATE, SECOND * 2, name).await;
             for _ in 0..3 {
-                let rate = shop.sell(RATE, SECOND).await;
+                let rate = shop.sell_with(RATE, SECOND, name).await;
                 assert!(rate >= f64::from(RATE) * 0.95, "{wait:?}: {rate} orders a second");
             }
             release(job).await;
