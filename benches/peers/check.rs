@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use leasehold_testkit::{Admin, Server};
 
+use super::clock::now;
 use super::driver::{Driver, Turn};
 use super::libraries::{Peer, peers};
-use super::protocol::{Failure, now};
+use super::peer::Failure;
 
 const LEASE: Duration = Duration::from_secs(3);
 

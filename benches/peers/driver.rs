@@ -9,8 +9,9 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
 
+use super::clock::now;
 use super::libraries::{BASELINE_VARIABLE, Peer};
-use super::protocol::{Failure, now};
+use super::peer::Failure;
 use super::release::Release;
 use super::rush::{Rush, Tally};
 use super::sale::{Sale, Sales};

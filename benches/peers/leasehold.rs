@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use leasehold::{Error, ErrorKind, Guard, Lock, Outcome, RwLock, Semaphore};
 
-use super::protocol::{self, Failure, Peer};
+use super::peer::{Failure, Peer};
+use super::protocol;
 
 pub(crate) async fn serve(name: &str, url: &str) -> Result<(), Failure> {
     protocol::serve::<Client>(name, leasehold_version(), url).await

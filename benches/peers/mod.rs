@@ -4,7 +4,12 @@ mod check;
 mod driver;
 mod leasehold;
 mod libraries;
+
 // Shared with the driver of the other Rust libraries, so that the same code measures all of them.
+#[path = "cargo/src/clock.rs"]
+mod clock;
+#[path = "cargo/src/peer.rs"]
+mod peer;
 #[path = "cargo/src/protocol.rs"]
 mod protocol;
 #[path = "cargo/src/release.rs"]
@@ -18,10 +23,10 @@ mod sale;
 mod timer;
 
 pub(crate) use self::check::check;
+pub(crate) use self::clock::now;
 pub(crate) use self::driver::{Driver, Turn};
 pub(crate) use self::leasehold::serve;
 pub(crate) use self::libraries::{LEASEHOLD, Peer, baseline, install, peers};
-pub(crate) use self::protocol::now;
 pub(crate) use self::release::Release;
 pub(crate) use self::rush::{Rush, Tally, Wait};
 pub(crate) use self::sale::{Sale, Sales};

@@ -3,7 +3,9 @@
 //! To add a library, implement [`Peer`] in a new file and add it to `main`.
 
 mod async_redis_lock;
+mod clock;
 mod distkit;
+mod peer;
 mod protocol;
 mod release;
 mod rlock;
@@ -14,7 +16,8 @@ mod timer;
 
 use std::env;
 
-use self::protocol::{Failure, Peer, serve};
+use self::peer::{Failure, Peer};
+use self::protocol::serve;
 
 #[tokio::main]
 async fn main() -> Result<(), Failure> {

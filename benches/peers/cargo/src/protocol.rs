@@ -1,54 +1,19 @@
 //! The driver protocol of `benches/peers/README.md`, for any Rust library.
 
-use std::error::Error;
 use std::fmt::Write as _;
-use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustix::time::{ClockId, clock_gettime};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines, Stdin, stdin};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use super::clock::now;
+use super::peer::{Failure, LEASE, Peer};
 use super::release::Release;
 use super::rush::{Rush, Tally, Wait};
 use super::sale::Sale;
 use super::timer::Timer;
-
-pub(crate) type Failure = Box<dyn Error + Send + Sync>;
-
-/// The lease of every command but `hold`.
-pub(crate) const LEASE: Duration = Duration::from_secs(30);
-
-/// One client of the library.
-pub(crate) trait Peer: Sized + Send + Sync + 'static {
-    /// The handle that a task reuses for each acquisition.
-    type Lock: Send + 'static;
-    type Guard: Send;
-
-    /// Connects a client whose locks all use `lease`.
-    async fn connect(url: &str, lease: Duration) -> Result<Self, Failure>;
-    fn lock(&self, name: &str) -> Result<Self::Lock, Failure>;
-    /// Acquires the lock, using the library's own way of waiting.
-    fn acquire(lock: &Self::Lock) -> impl Future<Output = Result<Self::Guard, Failure>> + Send;
-    /// Acquires the lock with the library's own limited wait. Returns `None` if the lock stays busy.
-    fn acquire_limited(
-        _: &Self::Lock,
-        _limit: Duration,
-    ) -> impl Future<Output = Result<Option<Self::Guard>, Failure>> + Send {
-        async { Err("this driver has no limited wait".into()) }
-    }
-    /// Returns whether [`acquire`](Self::acquire) failed because the library limits the number of waiters.
-    fn is_queue_full(_: &Failure) -> bool {
-        false
-    }
-    fn release(guard: Self::Guard) -> impl Future<Output = Result<(), Failure>> + Send;
-    /// Completes when the library reports that the lock is lost.
-    async fn lost(_: &Self::Guard) {
-        pending::<()>().await;
-    }
-}
 
 /// Runs commands from standard input until it ends.
 pub(crate) async fn serve<P: Peer>(name: &str, version: &str, url: &str) -> Result<(), Failure> {
@@ -276,10 +241,4 @@ async fn hold<P: Peer>(
     P::release(guard).await?;
     println!("released {}", now());
     Ok(())
-}
-
-/// Returns `CLOCK_MONOTONIC` in nanoseconds.
-pub(crate) fn now() -> u64 {
-    let now = clock_gettime(ClockId::Monotonic);
-    now.tv_sec.unsigned_abs() * 1_000_000_000 + now.tv_nsec.unsigned_abs()
 }

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
-use super::protocol::{Failure, LEASE, Peer, now};
+use super::clock::now;
+use super::peer::{Failure, LEASE, Peer};
 use super::rush::Wait;
 use super::timer::Timer;
 
