@@ -56,7 +56,7 @@ enum Task {
     },
     /// Regenerate the report from the saved results, and print them beside the project's targets
     Page,
-    /// Send calls for one name at a fixed rate, and print the figures
+    /// Send calls at a fixed rate, and print the figures
     Sale(SaleSettings),
     /// Install the other libraries and check that their drivers work
     Peers {
@@ -101,7 +101,7 @@ fn main() -> ExitCode {
             write(&report).and(measured)
         }
         Some(Task::Page) => write(&Report::new(false)),
-        Some(Task::Sale(settings)) => run(figures::print_sale(settings)),
+        Some(Task::Sale(settings)) => raise_file_limit().and_then(|()| run(figures::print_sale(settings))),
         Some(Task::Peers { name }) => run(peers::check(&name)),
         Some(Task::Driver { name, url }) => run(peers::serve(&name, &url)),
         Some(Task::Measure { benchmark, started, commit, into, quick }) => {
@@ -193,11 +193,7 @@ fn run_with_progress(child: &mut Command, benchmark: &Benchmark, quick: bool) ->
 fn measure(mut results: Results, into: Option<PathBuf>) -> Result<(), Failure> {
     let benchmark = BENCHMARKS.iter().find(|benchmark| benchmark.name == results.benchmark);
     let benchmark = benchmark.ok_or("no such benchmark")?;
-    // Some libraries open a connection per task, and the delayed link needs two sockets for each.
-    setrlimit(
-        Resource::Nofile,
-        Rlimit { current: getrlimit(Resource::Nofile).maximum, ..getrlimit(Resource::Nofile) },
-    )?;
+    raise_file_limit()?;
     // Install before the benchmark's timeout starts.
     run(async {
         peers::install(|peer| benchmark.installs || (!results.quick && benchmark.peers.contains(&peer.name)))
@@ -213,6 +209,13 @@ fn measure(mut results: Results, into: Option<PathBuf>) -> Result<(), Failure> {
         results.missing(&format!("the rest of `{}`", benchmark.name), reason);
     }
     into.map_or(Ok(()), |file| save(&results, &file)).and(result)
+}
+
+/// Allows this process and its drivers as many open files as possible. Some libraries open a connection per task, the
+/// delayed link needs two sockets for each, and each hold of a sale has a timer.
+fn raise_file_limit() -> Result<(), Failure> {
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    Ok(setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })?)
 }
 
 /// Runs a benchmark with a timeout, so that a hang does not block the others.

@@ -1,6 +1,6 @@
 //! Runs a [sale](super::sale) for each primitive at each rate, on one server and on a cluster.
 
-use super::sale::{Outcome, Settings, Subject, empty_table};
+use super::sale::{self, Outcome, Settings, Subject, empty_table};
 use crate::measure::Target::{AtLeast, AtMost};
 use crate::measure::{Failure, Results};
 
@@ -49,13 +49,11 @@ async fn sweep(subject: Subject, cluster: bool, results: &Results) -> Result<Vec
             rate,
             seconds,
             cluster,
-            max_waiters: None,
-            drop_futures: false,
-            stall: None,
             job_lease: JOB_LEASE,
             patience: PATIENCE,
+            ..Settings::DEFAULT
         };
-        outcomes.push(settings.measure().await?);
+        outcomes.push(sale::measure(settings).await?);
     }
     Ok(outcomes)
 }
@@ -65,11 +63,12 @@ fn check_targets(sweep: &[Outcome], case: &str, results: &mut Results) {
     let kept = sweep[sweep.len() - 1].holds_per_second() / sweep[0].holds_per_second();
     let failures = worst(|outcome| (outcome.sales.errors + outcome.sales.lost_jobs).into());
     let recovery = worst(|outcome| outcome.sales.recovery.as_secs_f64());
+    let other_p99 = worst(|outcome| outcome.other_p99.unwrap_or(f64::NAN));
     for (label, value, unit, target) in [
         ("holds at the highest rate vs the lowest", kept, "×", AtLeast(0.9)),
         ("errors and lost jobs at the worst rate", failures, "", AtMost(0.0)),
         ("server CPU at the worst rate", worst(|outcome| outcome.server_cpu), " %", AtMost(33.0)),
-        ("other service's p99 at the worst rate", worst(|outcome| outcome.other_p99), " ms", AtMost(10.0)),
+        ("other service's p99 at the worst rate", other_p99, " ms", AtMost(10.0)),
         ("recovery at the worst rate", recovery, " s", AtMost(3.0)),
     ] {
         results.target(&format!("Arrivals, {label} ({case})"), value, unit, target, "");

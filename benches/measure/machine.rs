@@ -9,6 +9,7 @@ use leasehold_testkit::Server;
 use rustix::system::uname;
 use rustix::time::{ClockId, clock_gettime};
 
+use super::failure::Failure;
 use super::results::Results;
 
 /// Starts a server, or uses the one from `--server`.
@@ -44,6 +45,22 @@ pub(crate) fn describe_commit() -> String {
 /// Returns the CPU time that this process has used, in seconds.
 pub(crate) fn cpu_time() -> f64 {
     Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default().as_secs_f64()
+}
+
+/// Returns the CPU time that a running process has used, in seconds and in steps of 10 ms. It is NaN if unknown.
+pub(crate) fn process_cpu_time(process: u32) -> f64 {
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
+    // The program's name may contain spaces. The user and system times are the 12th and 13th fields after it.
+    let Some((_, fields)) = stat.rsplit_once(") ") else { return f64::NAN };
+    fields.split(' ').skip(11).take(2).map(|ticks| ticks.parse().unwrap_or(f64::NAN)).sum::<f64>() / 100.0
+}
+
+/// Returns the CPU time that the main thread of a process has used, in seconds. It is exact while the thread is not
+/// running.
+pub(crate) fn main_thread_cpu_time(process: u32) -> Result<f64, Failure> {
+    let file = format!("/proc/{process}/schedstat");
+    let text = fs::read_to_string(&file).map_err(|error| format!("cannot read {file}: {error}"))?;
+    Ok(Duration::from_nanos(text.split(' ').next().unwrap_or_default().parse()?).as_secs_f64())
 }
 
 /// Returns this process's resident memory, in bytes.

@@ -13,8 +13,8 @@ pub(crate) use counts::info;
 pub(crate) use failure::{Failure, NO_BINARY};
 pub(crate) use link::DelayedLink;
 pub(crate) use machine::{
-    cpu_time, describe_commit, describe_machine, peak_resident_bytes, resident_bytes, start_server,
-    until_idle,
+    cpu_time, describe_commit, describe_machine, main_thread_cpu_time, peak_resident_bytes, process_cpu_time,
+    resident_bytes, start_server, until_idle,
 };
 pub(crate) use results::{Curves, Plot, Results, Scale, Target};
 pub(crate) use stats::{Spread, float, median, percentile};

@@ -164,11 +164,15 @@ impl Driver {
 
     /// Makes calls arrive at a fixed rate. Some may outlast the command, so do not use the driver afterwards.
     pub(crate) async fn sale(&mut self, sale: &Sale) -> Result<Sales, Failure> {
-        let Sale { locks, room, job, rate, wait, from, until, .. } = sale;
+        let Sale { locks, room, job, clients, rate, wait, from, until, .. } = sale;
         let locks = locks.join(",");
-        let [hold, limit, patience] = [sale.hold, sale.limit, sale.patience].map(|time| time.as_micros());
+        let (names, max_calls) = (sale.names.unwrap_or(0), sale.max_calls.unwrap_or(0));
+        let [hold, limit, timeout, patience] =
+            [sale.hold, sale.limit, sale.timeout.unwrap_or_default(), sale.patience]
+                .map(|time| time.as_micros());
         self.send(&format!(
-            "sale {locks} {room} {job} {rate} {hold} {wait:?} {limit} {from} {until} {patience}"
+            "sale {locks} {names} {room} {job} {clients} {rate} {max_calls} {hold} {wait:?} {limit} {timeout} \
+             {from} {until} {patience}"
         ))
         .await?;
         let duration = Duration::from_nanos(until.saturating_sub(now())) + sale.patience;
@@ -178,7 +182,7 @@ impl Driver {
             return Err(format!("{}: sale {reply}", self.name).into());
         };
         Ok(Sales {
-            holds: holds.parse()?,
+            holds: holds.split(',').map(str::parse).collect::<Result<_, _>>()?,
             errors: errors.parse()?,
             lost_jobs: lost_jobs.parse()?,
             longest_call: Duration::from_micros(longest_call.parse()?),

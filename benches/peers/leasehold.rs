@@ -36,6 +36,15 @@ impl Handle {
         }
     }
 
+    fn no_wait(&self) -> Self {
+        match self {
+            Self::Lock(lock) => Self::Lock(lock.no_wait()),
+            Self::Semaphore(semaphore) => Self::Semaphore(semaphore.no_wait()),
+            Self::Reader(lock) => Self::Reader(lock.no_wait()),
+            Self::Writer(lock) => Self::Writer(lock.no_wait()),
+        }
+    }
+
     fn max_waiters(self, limit: u32) -> Result<Self, Error> {
         match self {
             Self::Lock(lock) => lock.max_waiters(limit).map(Self::Lock),
@@ -93,10 +102,11 @@ impl Peer for Client {
     }
 
     async fn acquire_limited(lock: &Handle, limit: Duration) -> Result<Option<Guard>, Failure> {
-        match lock.max_wait(limit).acquire().await {
-            Err(error) if error.kind() == ErrorKind::Busy => Ok(None),
-            result => Ok(Some(result?)),
-        }
+        unless_busy(lock.max_wait(limit).acquire().await)
+    }
+
+    async fn try_acquire(lock: &Handle) -> Result<Option<Guard>, Failure> {
+        unless_busy(lock.no_wait().acquire().await)
     }
 
     fn is_queue_full(failure: &Failure) -> bool {
@@ -112,5 +122,12 @@ impl Peer for Client {
 
     async fn lost(guard: &Guard) {
         guard.lost().await;
+    }
+}
+
+fn unless_busy(result: Result<Guard, Error>) -> Result<Option<Guard>, Failure> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::Busy => Ok(None),
+        result => Ok(Some(result?)),
     }
 }

@@ -18,6 +18,8 @@ mod release;
 mod rush;
 #[path = "cargo/src/sale.rs"]
 mod sale;
+#[path = "cargo/src/shop.rs"]
+mod shop;
 #[cfg_attr(target_os = "linux", path = "cargo/src/timer.rs")]
 #[cfg_attr(not(target_os = "linux"), path = "no_timer.rs")]
 mod timer;

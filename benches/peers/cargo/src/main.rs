@@ -12,6 +12,7 @@ mod rlock;
 mod rslock;
 mod rush;
 mod sale;
+mod shop;
 mod timer;
 
 use std::env;

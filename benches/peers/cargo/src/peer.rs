@@ -27,6 +27,10 @@ pub(crate) trait Peer: Sized + Send + Sync + 'static {
     ) -> impl Future<Output = Result<Option<Self::Guard>, Failure>> + Send {
         async { Err("this driver has no limited wait".into()) }
     }
+    /// Acquires the lock without waiting. Returns `None` if the lock is busy.
+    fn try_acquire(lock: &Self::Lock) -> impl Future<Output = Result<Option<Self::Guard>, Failure>> + Send {
+        Self::acquire_limited(lock, Duration::ZERO)
+    }
     /// Returns whether [`acquire`](Self::acquire) failed because the library limits the number of waiters.
     fn is_queue_full(_: &Failure) -> bool {
         false

@@ -13,6 +13,7 @@ use super::peer::{Failure, LEASE, Peer};
 use super::release::Release;
 use super::rush::{Rush, Tally, Wait};
 use super::sale::Sale;
+use super::shop;
 use super::timer::Timer;
 
 /// Runs commands from standard input until it ends.
@@ -43,7 +44,7 @@ pub(crate) async fn serve<P: Peer>(name: &str, version: &str, url: &str) -> Resu
                 rush(&*client, lock, Rush { tasks, hold, wait, limit, from, until }).await
             }
             ["sale", arguments @ ..] => {
-                Sale::parse(arguments)?.run::<P>(url).await.map(|sales| println!("sale {sales}"))
+                shop::run::<P>(Sale::parse(arguments)?, url).await.map(|sales| println!("sale {sales}"))
             }
             ["hold", lock, lease] => {
                 hold::<P>(url, lock, Duration::from_millis(lease.parse()?), &mut commands).await
@@ -196,6 +197,7 @@ async fn keep_calling<P: Peer>(lock: P::Lock, rush: Rush) -> Result<Tally, Failu
             Wait::Unlimited => timeout(left, P::acquire(&lock)).await.ok().transpose(),
             Wait::Limited => P::acquire_limited(&lock, rush.limit).await,
             Wait::Dropped => timeout(rush.limit, P::acquire(&lock)).await.ok().transpose(),
+            Wait::Never => P::try_acquire(&lock).await,
         };
         let counted = u32::from((rush.from..rush.until).contains(&now()));
         let result = match acquired {

@@ -22,6 +22,8 @@ pub(crate) enum Wait {
     Limited,
     /// By dropping the future.
     Dropped,
+    /// The caller does not wait for a busy lock.
+    Never,
 }
 
 impl FromStr for Wait {
@@ -32,6 +34,7 @@ impl FromStr for Wait {
             "Unlimited" => Ok(Self::Unlimited),
             "Limited" => Ok(Self::Limited),
             "Dropped" => Ok(Self::Dropped),
+            "Never" => Ok(Self::Never),
             _ => Err(format!("unknown wait {name}")),
         }
     }
