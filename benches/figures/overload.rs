@@ -9,7 +9,7 @@ use futures_util::future::try_join_all;
 use tokio::time::sleep;
 
 use crate::measure::Better::{Higher, Lower};
-use crate::measure::{Curves, DelayedLink, Failure, Results, Table, Target, start_server, until_idle};
+use crate::measure::{Curves, DelayedLink, Failure, Results, Scale, Table, Target, start_server, until_idle};
 use crate::peers::{Driver, LEASEHOLD, Peer, Rush, Tally, Wait, now, peers};
 
 pub(super) const PEERS: [&str; 2] = ["rslock", "redisson"];
@@ -161,8 +161,10 @@ impl Sweep {
             title: format!("One overloaded lock: waits of up to {} ms, delayed link", LIMIT.as_millis()),
             x_label: "offered load, as a multiple of what the lock can serve".into(),
             y_label: "holds per second".into(),
+            x_scale: Scale::Log,
             x: self.loads.iter().copied().map(f64::from).collect(),
             lines: table.rows.iter().map(|(row, _)| (row.clone(), rates(row))).collect(),
+            band: None,
         }
     }
 }

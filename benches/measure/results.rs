@@ -48,7 +48,7 @@ pub(crate) struct Verdict {
     pub(crate) miss: Option<String>,
 }
 
-/// A line chart with a logarithmic horizontal axis.
+/// A line chart.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Curves {
     /// The file name, without its extension.
@@ -56,9 +56,21 @@ pub(crate) struct Curves {
     pub(crate) title: String,
     pub(crate) x_label: String,
     pub(crate) y_label: String,
+    #[serde(default)]
+    pub(crate) x_scale: Scale,
     pub(crate) x: Vec<f64>,
     /// Each line's name, and its value at each `x`.
     pub(crate) lines: Vec<(String, Vec<f64>)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) band: Option<Band>,
+}
+
+/// A shaded range of a line chart's horizontal axis.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Band {
+    pub(crate) label: String,
+    pub(crate) from: f64,
+    pub(crate) to: f64,
 }
 
 /// A bar chart.
@@ -73,9 +85,10 @@ pub(crate) struct Plot {
     pub(crate) bars: Vec<(String, Spread)>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Scale {
     Linear,
+    #[default]
     Log,
 }
 

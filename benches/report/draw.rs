@@ -28,7 +28,13 @@ pub(super) fn render(plot: &Plot, file: &Path) -> Result<(), Failure> {
 /// Writes `curves` to `file`.
 pub(super) fn render_curves(curves: &Curves, file: &Path) -> Result<(), Failure> {
     let root = canvas(file, &curves.title, 380)?;
-    lines::draw(&root, curves)?;
+    let [first, .., last] = curves.x[..] else { return Err("a line needs two points".into()) };
+    match curves.x_scale {
+        Scale::Linear => lines::draw(&root, curves, last, 0.0..last)?,
+        Scale::Log => {
+            lines::draw(&root, curves, last, (first..last).log_scale().with_key_points(curves.x.clone()))?
+        }
+    }
     Ok(root.present()?)
 }
 

@@ -3,15 +3,15 @@
 use plotters::prelude::*;
 use plotters::style::text_anchor::HPos;
 
-use super::style::{Area, GRID, INK, OTHER_LINES, PRIMARY, font, label};
-use crate::measure::{Curves, Failure, format_number};
+use super::style::{Area, GRID, INK, OTHER_LINES, PRIMARY, Values, font, label};
+use crate::measure::{Band, Curves, Failure, format_number};
 use crate::peers::LEASEHOLD;
 
 /// The least distance between two labels, in pixels.
 const LABEL_HEIGHT: i32 = 16;
 
-pub(super) fn draw(root: &Area<'_>, curves: &Curves) -> Result<(), Failure> {
-    let [first, .., last] = curves.x[..] else { return Err("a line needs two points".into()) };
+/// Draws `curves`, whose lines end at `last`.
+pub(super) fn draw<X: Values>(root: &Area<'_>, curves: &Curves, last: f64, x_axis: X) -> Result<(), Failure> {
     let max = curves.lines.iter().flat_map(|(_, values)| values).copied().fold(1.0, f64::max);
     let mut chart = ChartBuilder::on(root)
         .margin_top(44)
@@ -19,7 +19,7 @@ pub(super) fn draw(root: &Area<'_>, curves: &Curves) -> Result<(), Failure> {
         .margin_left(8)
         .x_label_area_size(44)
         .y_label_area_size(56)
-        .build_cartesian_2d((first..last).log_scale().with_key_points(curves.x.clone()), 0.0..max * 1.1)?;
+        .build_cartesian_2d(x_axis, 0.0..max * 1.1)?;
     chart
         .configure_mesh()
         .y_labels(6)
@@ -33,6 +33,10 @@ pub(super) fn draw(root: &Area<'_>, curves: &Curves) -> Result<(), Failure> {
         .y_desc(&curves.y_label)
         .axis_desc_style(font(13).color(&INK))
         .draw()?;
+    if let Some(Band { label: text, from, to }) = &curves.band {
+        chart.draw_series([Rectangle::new([(*from, 0.0), (*to, max * 1.1)], INK.mix(0.1).filled())])?;
+        label(root, text, chart.backend_coord(&(from.midpoint(*to), max * 1.05)), HPos::Center, INK)?;
+    }
     let mut others = OTHER_LINES.into_iter();
     let mut ends = Vec::new();
     for (name, values) in &curves.lines {
