@@ -57,7 +57,7 @@ async fn every_kind_of_hold_outlasts_a_blocked_runtime() {
 async fn the_calls_of_a_blocked_runtime_leave_room_for_other_runtimes() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let locks: Vec<_> = (0..3_000).map(|index| client.lock(&format!("order:{index}")).unwrap()).collect();
+    let locks: Vec<_> = (0..5_000).map(|index| client.lock(&format!("order:{index}")).unwrap()).collect();
     let mut calls: Vec<_> = locks.iter().map(|lock| Box::pin(lock.acquire())).collect();
     for call in &mut calls {
         assert!(futures_util::FutureExt::now_or_never(call).is_none());

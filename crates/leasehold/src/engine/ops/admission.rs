@@ -113,10 +113,11 @@ impl<'a> Entry<'a> {
         self.has_waited = true;
         let loan = (!self.is_admitted && advance(Enclosing::UnderWay, Enclosing::Lent)).then(|| Loan);
         let priority = if self.is_admitted || loan.is_some() { Priority::UnderWay } else { Priority::New };
+        let may_give_up = !self.is_admitted && self.gives_up_at != Moment::NEVER;
         tokio::select! {
             biased;
             result = context.backend.admit(Admit { keys: &spec.keys, priority, arrival }) => result?,
-            () = context.clock.sleep_until(self.gives_up_at), if !self.is_admitted => {
+            () = context.clock.sleep_until(self.gives_up_at), if may_give_up => {
                 return Err(BackendError::overloaded(&context.backend.address_of(&spec.keys)));
             }
         }

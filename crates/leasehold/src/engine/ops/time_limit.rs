@@ -6,7 +6,7 @@
 use std::pin::Pin;
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::base::Keys;
 use crate::engine::context::Context;
@@ -14,9 +14,8 @@ use crate::engine::context::Context;
 /// The fixed part of the grace period. It covers a new connection, and the delays of a busy machine.
 const GRACE: Duration = Duration::from_millis(500);
 
-/// The grace period is counted in ticks of this length. A late tick counts for less, so the time in which the caller's
-/// runtime is blocked or saturated, and cannot read a reply, does not count against the server. With shorter ticks, the
-/// timers of a crowd would themselves saturate the runtime while the server stalls.
+/// The grace period is counted in ticks, the last of which have this length. A late tick counts for less, so the time in which the caller's
+/// runtime is blocked or saturated, and cannot read a reply, does not count against the server.
 const GRACE_TICK: Duration = Duration::from_millis(100);
 
 /// The least that a late tick counts for, so that the grace period ends on any runtime.
@@ -81,8 +80,7 @@ impl TimeLimit {
         }
     }
 
-    /// Runs `call`, and returns `None` if the grace period ends first. That period has three parts: `GRACE`, the time
-    /// for the remaining round trips, and up to one command timeout while the server of `keys` answers other requests.
+    /// Runs `call`, and returns `None` if the grace period ends first.
     pub(crate) async fn run_with_grace<F: Future>(
         self,
         context: &Context,
@@ -92,36 +90,37 @@ impl TimeLimit {
         if let Some(output) = self.run(&mut call).await {
             return Some(output);
         }
-        let mut grace_left = GRACE;
-        while !grace_left.is_zero() {
-            let tick = grace_left.min(GRACE_TICK);
-            let due = Instant::now() + tick;
-            if let Ok(output) = timeout_at(due, &mut call).await {
-                return Some(output);
-            }
-            let lateness = due.elapsed();
-            grace_left = grace_left.saturating_sub(tick.saturating_sub(lateness).max(MIN_GRACE_TICK));
-        }
-        // The round trip is read only now, because the call may have opened the first connection.
-        let round_trips = context.backend.status(keys).round_trip * GRACE_ROUND_TRIPS;
-        // `ack_timeout` is the time that the replicas may take. It is `None` if they need not acknowledge holds.
-        let for_replies = round_trips + context.backend.capabilities().ack_timeout.unwrap_or_default();
-        if let Ok(output) = timeout(for_replies, &mut call).await {
-            return Some(output);
-        }
-        // A server that answers other requests is slow, but has no outage. The request then gets its whole timeout.
-        let while_server_replies = async {
-            // `next_reply_due` is the time of the server's latest reply, plus the time which that reply took.
-            while let Some(due) = context.backend.next_reply_due(keys)
-                && context.now() < due + MAX_SILENCE
-            {
-                context.clock.sleep_until(due + MAX_SILENCE).await;
-            }
-        };
         tokio::select! {
             biased;
-            output = timeout(context.settings.command_timeout, call) => output.ok(),
-            () = while_server_replies => None,
+            output = call => Some(output),
+            () = grace_period(context, keys) => None,
         }
+    }
+}
+
+/// Sleeps for the three parts of the grace period: `GRACE`, the time for the remaining round trips, and up to one command
+/// timeout while the server of `keys` answers other requests.
+async fn grace_period(context: &Context, keys: &Keys) {
+    let mut grace_left = GRACE;
+    // Under overload, thousands of calls are in their grace period, and each tick wakes one. Most of the time is therefore
+    // one tick.
+    let mut tick = GRACE.saturating_sub(GRACE_TICK);
+    while !grace_left.is_zero() {
+        let due = Instant::now() + tick;
+        sleep_until(due).await;
+        grace_left = grace_left.saturating_sub(tick.saturating_sub(due.elapsed()).max(MIN_GRACE_TICK));
+        tick = grace_left.min(GRACE_TICK);
+    }
+    // The round trip is read only now, because the call may have opened the first connection.
+    let round_trips = context.backend.status(keys).round_trip * GRACE_ROUND_TRIPS;
+    // `ack_timeout` is the time that the replicas may take. It is `None` if they need not acknowledge holds.
+    sleep(round_trips + context.backend.capabilities().ack_timeout.unwrap_or_default()).await;
+    // A server that answers other requests is slow, but has no outage. The request then gets its whole timeout.
+    let end = context.now() + context.settings.command_timeout;
+    // `next_reply_due` is the time of the server's latest reply, plus the time which that reply took.
+    while let Some(due) = context.backend.next_reply_due(keys).map(|due| end.min(due + MAX_SILENCE))
+        && context.now() < due
+    {
+        context.clock.sleep_until(due).await;
     }
 }

@@ -114,7 +114,6 @@ impl Admission {
 
     /// Waits for room, and counts the request.
     pub(super) async fn admit(&self, link: Link, request: Admit<'_>) -> Result<()> {
-        let _leave_on_drop = Waiting { admission: self, link, request };
         loop {
             let (waiter, woken) = oneshot::channel();
             {
@@ -125,7 +124,10 @@ impl Admission {
                 }
                 gates.of(link).queue.push(request, waiter);
             }
-            let reservation = woken.await.map_err(|_| BackendError::closed())??;
+            let mut waiting = Waiting { admission: self, link, request, is_queued: true };
+            let woken = woken.await;
+            waiting.is_queued = false;
+            let reservation = woken.map_err(|_| BackendError::closed())??;
             let mut gates = self.gates.lock();
             if gates.of(link).redeem(&reservation) {
                 self.count(gates, link);
@@ -204,10 +206,14 @@ struct Waiting<'a> {
     admission: &'a Admission,
     link: Link,
     request: Admit<'a>,
+    is_queued: bool,
 }
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
+        if !self.is_queued {
+            return;
+        }
         let mut gates = self.admission.gates.lock();
         let waiter = gates.of(self.link).queue.give_up(self.request, self.admission.clock.now());
         // This request may have been the last that kept new calls waiting.

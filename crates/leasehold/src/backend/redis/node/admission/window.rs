@@ -15,7 +15,7 @@ use crate::base::Moment;
 pub(super) const MIN_LIMIT: u64 = 16;
 
 /// A new client knows nothing about its server yet, and must not slow down a thousand tasks on a distant one.
-const INITIAL_LIMIT: u64 = 2_048;
+const INITIAL_LIMIT: u64 = 4_096;
 
 const MAX_LIMIT: u64 = 16_384;
 
