@@ -37,8 +37,6 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("lock/claim", "claim"),
     ("lock/describe", "describe"),
     ("lock/inspect", "look"),
-    ("lock/join_group", "join_group"),
-    ("lock/leave_group", "leave_group"),
     ("lock/observe", "observe"),
     ("lock/probe", "probe"),
     ("lock/proclaim", "proclaim"),
@@ -55,8 +53,6 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("shared/check", "shares/check"),
     ("shared/claim", "shares/claim"),
     ("shared/inspect", "shares/look"),
-    ("shared/join_group", "shares/join_group"),
-    ("shared/leave_group", "shares/leave_group"),
     ("shared/raise", "shares/raise"),
     ("shared/release", "shares/pass"),
     ("shared/renew", "shares/renew"),
@@ -198,23 +194,6 @@ async fn run_every_operation(client: &Client, server: &Server, snapshot: &Snapsh
         tasks.spawn(async move { semaphore.acquire().await.unwrap().release().await.unwrap() });
     }
     tasks.join_all().await;
-
-    send_groups(client, server, snapshot).await;
-}
-
-/// Lets a crowd join and leave the queues of a lock and of a semaphore.
-async fn send_groups(client: &Client, server: &Server, snapshot: &Snapshot) {
-    const CROWD: usize = 512;
-    let mut inspector = Inspector::on(server).await;
-    for (resource, prefix) in [(Resource::lock("lock"), ""), (Resource::permits("crowd", 1, 1), "shares/")] {
-        let acquire = || withdrawal::acquire(client.clone(), resource.clone(), true);
-        let holder = acquire().await.unwrap();
-        let crowd: JoinSet<_> = (0..CROWD).map(|_| acquire()).collect();
-        inspector.wait_for_queue_len(&resource.name, CROWD).await;
-        drop(crowd);
-        wait_until_sent(server, snapshot, &format!("{prefix}leave_group")).await;
-        drop(holder);
-    }
 }
 
 async fn renew_raise_and_release(guard: Guard) {

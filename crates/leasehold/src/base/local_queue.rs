@@ -1,7 +1,7 @@
 //! A queue of calls that wait in the client, and the rule that chooses the next one.
 //!
 //! Calls are served oldest first. Under overload, however, the oldest call is always about to give up, and whatever it
-//! gets is wasted. Once a call has given up, the queue therefore serves the newest. The exception is a call that has
+//! gets is wasted. While calls are giving up, the queue therefore serves the newest. The exception is a call that has
 //! outlived the one that gave up: it has a longer limit or none, and would otherwise starve.
 
 use std::collections::BTreeMap;
@@ -31,13 +31,28 @@ impl Arrival {
 
 pub(crate) struct LocalQueue<T> {
     calls: BTreeMap<Arrival, T>,
-    /// How long the latest call that gave up had waited. It is forgotten when the queue runs empty.
-    give_up_age: Option<Duration>,
+    /// The latest call that has given up. It is forgotten when the queue runs empty.
+    gave_up: Option<GaveUp>,
+}
+
+#[derive(Clone, Copy)]
+struct GaveUp {
+    at: Moment,
+    age: Duration,
+}
+
+impl GaveUp {
+    /// Returns `true` if a call that has arrived at `arrived` is likely to give up too.
+    fn predicts(self, arrived: Moment, now: Moment) -> bool {
+        let lifetime = self.age + self.age / 4 + TIMER_SLACK;
+        let is_recent = now.since(self.at) <= lifetime;
+        is_recent && now.since(arrived) <= lifetime
+    }
 }
 
 impl<T> Default for LocalQueue<T> {
     fn default() -> Self {
-        Self { calls: BTreeMap::new(), give_up_age: None }
+        Self { calls: BTreeMap::new(), gave_up: None }
     }
 }
 
@@ -46,9 +61,13 @@ impl<T> LocalQueue<T> {
         self.calls.is_empty()
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.calls.len()
+    }
+
     pub(crate) fn push(&mut self, arrival: Arrival, call: T) {
         if self.calls.is_empty() {
-            self.give_up_age = None;
+            self.gave_up = None;
         }
         self.calls.insert(arrival, call);
     }
@@ -61,15 +80,14 @@ impl<T> LocalQueue<T> {
     /// Removes a call that has given up.
     pub(crate) fn give_up(&mut self, arrival: Arrival, now: Moment) -> Option<T> {
         let call = self.calls.remove(&arrival)?;
-        self.give_up_age = Some(now.since(arrival.at));
+        self.gave_up = Some(GaveUp { at: now, age: now.since(arrival.at) });
         Some(call)
     }
 
     /// Removes and returns the call that is served next.
     pub(crate) fn pop(&mut self, now: Moment) -> Option<T> {
-        let oldest_age = now.since(self.calls.first_key_value()?.0.at);
-        let oldest_will_give_up =
-            self.give_up_age.is_some_and(|age| oldest_age <= age + age / 4 + TIMER_SLACK);
+        let oldest = self.calls.first_key_value()?.0.at;
+        let oldest_will_give_up = self.gave_up.is_some_and(|gave_up| gave_up.predicts(oldest, now));
         let next = if oldest_will_give_up { self.calls.pop_last() } else { self.calls.pop_first() };
         next.map(|(_, call)| call)
     }

@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::shutdown::ShutdownHooks;
 use super::state::{
-    CleanupQueue, Lateness, PendingRequests, ReleaseJob, SpawnedTasks, Table, WarningLimit, Watches,
+    CleanupQueue, Crowds, Lateness, PendingRequests, ReleaseJob, SpawnedTasks, Table, WarningLimit, Watches,
 };
 use crate::backend::api::{Admit, Backend, BackendError, Priority};
 use crate::base::{Arrival, Background, Backoff, Clock, Keys, Moment, OwnerId, Rng};
@@ -49,12 +49,12 @@ pub(crate) struct Context {
     pub(super) wake_renewal: Notify,
     /// Wakes the recheck task when a timer is set earlier than it planned to wake, or waiters must rejoin a queue.
     pub(super) wake_recheck: Notify,
-    /// Wakes the join task when a group may be due earlier than it planned to wake.
-    pub(super) wake_join: Notify,
     /// Wakes the watch task when a lock must be read or untracked.
     pub(super) wake_watch: Notify,
     /// Wakes the check of shared holds when one of their records has changed.
     pub(super) wake_share_check: Notify,
+    /// The calls that wait in the client, because their lock is overloaded.
+    pub(super) crowds: Crowds,
     /// The locks whose state callers follow without acquiring them. The watch task reads them from the server.
     pub(super) watches: Mutex<Watches>,
     /// How late the renewal timer has recently fired, which `margin` allows for.
@@ -98,9 +98,9 @@ impl Context {
             cleanup: CleanupQueue::new(jobs),
             wake_renewal: Notify::new(),
             wake_recheck: Notify::new(),
-            wake_join: Notify::new(),
             wake_watch: Notify::new(),
             wake_share_check: Notify::new(),
+            crowds: Crowds::default(),
             watches: Mutex::default(),
             lateness: Mutex::default(),
             abandoned_work: Mutex::default(),

@@ -12,7 +12,7 @@ use uuid::Uuid;
 use super::context::{Context, Settings};
 use super::events::{push, withdrawal, work};
 use super::state::{Lifecycle, OwnerState, Record};
-use super::tasks::{cleanup, join, leader_value, recheck, renewal, watch};
+use super::tasks::{cleanup, delegates, leader_value, recheck, renewal, watch};
 use crate::backend::api::{Backend, PushHandler};
 use crate::base::{Background, panic};
 
@@ -33,7 +33,7 @@ pub(crate) struct Driver {
 }
 
 impl Driver {
-    /// Registers the push handler, and spawns the renewal, recheck, join, watch and cleanup tasks.
+    /// Registers the push handler, and spawns the renewal, recheck, delegate, watch and cleanup tasks.
     pub(crate) fn start(
         backend: Arc<dyn Backend>,
         pushes: &PushHandler,
@@ -61,7 +61,7 @@ impl Driver {
             background.spawn({
                 let context = context.clone();
                 let stop = stop.clone();
-                async move { while panicked("join", join::run(&context, &stop)).await {} }
+                async move { while panicked("delegate", delegates::run(&context, &stop)).await {} }
             }),
             background.spawn({
                 let context = context.clone();
@@ -198,18 +198,8 @@ fn cancel_waits(context: &Context, lifecycle: Lifecycle) -> usize {
         drop(watches);
     }
     for &owner in &owners {
-        // The table was unlocked after the list was made, so the caller may have left in the meantime.
-        let Some(OwnerState::Pending(pending)) = context.table().remove(owner) else { continue };
-        // There is no job if the owner's requests cannot have left a hold or a queue entry on the server.
-        if let Some(job) = pending.cleanup(context.owner_id(owner)) {
-            context.queue_release(job);
-        }
-        if let Some(waker) = pending.waker {
-            waker.wake();
-        }
+        withdrawal::cancel(context, owner);
     }
-    // The abandoned owners may still be in a queue on the server.
-    withdrawal::release_all(context);
     owners.len()
 }
 

@@ -44,7 +44,10 @@ impl BusyCheck {
         let handles: Vec<_> = locks.iter().map(|name| client.lock(name).unwrap()).collect();
         let mut samples = BTreeMap::new();
         for handle in &handles {
-            samples.insert(handle.name().to_owned(), world.network().occupancy.watch(&handle.spec.keys));
+            samples.insert(
+                handle.name().to_owned(),
+                world.network().occupancy.watch(&handle.spec.keys, world.now()),
+            );
         }
         Self {
             world: world.clone(),
@@ -82,7 +85,11 @@ impl BusyCheck {
     pub(super) fn verify(&self, busy: &Busy) {
         let waited = if busy.is_queue_full() { Duration::ZERO } else { self.limit };
         // A client with a fast clock reaches its limit up to a tenth earlier.
-        let since = self.started.saturating_add((waited / 10 * 9).saturating_sub(TOLERANCE));
+        let mut since = self.started.saturating_add(waited / 10 * 9).saturating_sub(TOLERANCE);
+        // Only a call in a crowd relies on a reply from before its start, and it then names no holder.
+        if busy.holder().is_some() {
+            since = since.max(self.started);
+        }
         let samples =
             self.locks.get(busy.lock()).unwrap_or_else(|| panic!("{busy:?} names another lock")).lock();
         let recent = || samples.iter().rev().take_while(|sample| sample.at >= since);

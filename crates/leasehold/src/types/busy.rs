@@ -67,7 +67,8 @@ impl Busy {
     }
 
     /// Returns the holder, or `None` if the lock is about to be handed over to another waiter. It is also `None` if
-    /// a concurrent call in the caller's own [scope](crate::Held::scope) uses the lock.
+    /// a concurrent call in the caller's own [scope](crate::Held::scope) uses the lock, and can be for a lock that is
+    /// [overloaded](crate::Lock::max_wait#overload).
     #[must_use]
     pub fn holder(&self) -> Option<&Holder> {
         self.holder.as_ref()
@@ -105,7 +106,7 @@ impl fmt::Display for Busy {
                 )?;
             }
             (Some(holder), remaining) => write!(f, "held by {holder}, {remaining}")?,
-            (None, remaining) => write!(f, "being handed over to a waiter, {remaining}")?,
+            (None, remaining) => write!(f, "in use or being handed over to a waiter, {remaining}")?,
         }
         if let Some(place) = self.place {
             write!(f, "; position {place} in the queue")?;

@@ -19,7 +19,7 @@ pub(crate) struct Ticket(pub(crate) u64);
 /// An exclusive lock and a writer take the whole capacity, and a reader takes one unit. Waiters for a latch or a
 /// barrier take nothing: a latch admits them when its count is zero, and a barrier when their number reaches
 /// the capacity.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Share {
     pub(crate) count: u64,
     pub(crate) capacity: u64,

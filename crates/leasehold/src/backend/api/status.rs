@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::base::Moment;
 use crate::lease::RunId;
 
 /// Properties that are fixed when the backend is created.
@@ -29,6 +30,8 @@ pub(crate) struct ShardStatus {
     pub(crate) run_id: Option<RunId>,
     /// The measured round-trip time.
     pub(crate) round_trip: Duration,
+    /// When the latest request that the server has answered was sent.
+    pub(crate) answered_at: Moment,
     /// One script may use keys with different hash tags. A sharding proxy sends the whole call to the shard of
     /// its first key and reports no error, so this is true only for a server known to be a single process.
     pub(crate) can_mix_hash_tags: bool,

@@ -157,11 +157,6 @@ pub(crate) trait Backend: Send + Sync + 'static {
         None
     }
 
-    /// Returns the operations on groups of requests, if this backend supports them for this kind of primitive.
-    fn group_ops(&self, _keys: &Keys) -> Option<&dyn GroupOps> {
-        None
-    }
-
     /// Returns the address of the server or servers, for messages. Never contains a password.
     fn address(&self) -> &str;
 
@@ -206,24 +201,6 @@ impl dyn Backend {
     pub(crate) fn require_extended(&self) -> Result<&dyn ExtendedOps> {
         self.extended().ok_or_else(BackendError::unsupported)
     }
-}
-
-/// Operations that run several requests for one name in one call. Each returns one result per request, in order.
-#[async_trait]
-pub(crate) trait GroupOps: Send + Sync {
-    /// Runs the requests in order, as [`Backend::acquire`] would.
-    async fn acquire_group(
-        &self,
-        requests: &[Acquire<'_>],
-        timeout: Duration,
-    ) -> Vec<Result<Reply<AcquireReply>>>;
-
-    /// Runs the withdrawals and releases of this client's waiters in any order, as [`Backend::release`] would.
-    async fn release_group(
-        &self,
-        requests: &[Release<'_>],
-        timeout: Duration,
-    ) -> Vec<Result<Reply<ReleaseReply>>>;
 }
 
 /// A backend that can be a member of a quorum.

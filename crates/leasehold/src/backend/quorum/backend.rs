@@ -279,6 +279,8 @@ impl Backend for Quorum {
             delivery,
             tracks_changes: false,
             run_id: None,
+            // A reply from one server says nothing about a majority.
+            answered_at: Moment::default(),
             // The time in which a majority replies.
             round_trip: all
                 .iter()

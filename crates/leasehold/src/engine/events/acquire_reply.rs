@@ -1,4 +1,4 @@
-//! Sends an acquire request and applies its reply, for callers and for the recheck and join tasks.
+//! Sends an acquire request and applies its reply, for callers and for the recheck task.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::backend::api::{
 };
 use crate::base::{Kind, Moment, OwnerId};
 use crate::engine::context::Context;
-use crate::engine::state::{Purpose, ReleaseJob, Spec, Stage, Table, Win};
+use crate::engine::state::{LONG_QUEUE, Purpose, ReleaseJob, Spec, Stage, Table, Win};
 use crate::lease::{self, Anchor, GrantSource, GrantedLease, RunId};
 use crate::types::{Busy, Holder, Remaining};
 
@@ -85,7 +85,7 @@ impl AcquireCall {
         context.backend.acquire(self.request(), context.settings.command_timeout)
     }
 
-    pub(crate) fn request(&self) -> Acquire<'_> {
+    fn request(&self) -> Acquire<'_> {
         let spec = &*self.spec;
         Acquire {
             keys: &spec.keys,
@@ -108,9 +108,6 @@ impl AcquireCall {
         let keys = &self.spec.keys;
         let owner = self.owner.count;
         let mut table = context.table();
-        if table.joins.note_reply(keys, owner) {
-            context.wake_join.notify_one();
-        }
         let is_pending = table.pending(owner).is_some();
         let queue_lost =
             self.was_queued && result.as_ref().is_ok_and(|reply| shows_lost_queue(&reply.body, keys.kind()));
@@ -152,10 +149,18 @@ impl AcquireCall {
         let was_uncertain = is_queued
             && table.waiters.get_mut(keys).is_some_and(|lock| std::mem::take(&mut lock.queue_uncertain));
         let waker = table.pending(owner).and_then(|pending| pending.waker.take());
+        let crowd = table.pending(owner).and_then(|pending| {
+            let crowd = pending.crowd.clone()?;
+            crowd.state().note_reply(pending, !self.was_queued);
+            Some(crowd)
+        });
         // The woken task locks the table, and so do the handlers below.
         drop(table);
         if let Some(waker) = waker {
             waker.wake();
+        }
+        if let Some(crowd) = crowd {
+            crowd.news.notify_waiters();
         }
         if let Ok(reply) = result {
             // A reply also lists the grants to this client's other owners, and the ticket up to which waiters pass.
@@ -206,6 +211,7 @@ impl AcquireCall {
             AcquireReply::Queued { ticket, position, contention, .. } => {
                 // A grant or a withdrawal may have overtaken this reply. The owner then no longer counts as queued.
                 pending.set_queued(matches!(pending.stage, Stage::Waiting));
+                pending.has_joined_long_queue |= *position >= LONG_QUEUE;
                 // Stores the holder and the position for a caller that may report them. `position` counts the waiters
                 // ahead, whereas `place` starts at 1.
                 if pending.wants_busy {

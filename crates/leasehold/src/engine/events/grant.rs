@@ -28,7 +28,7 @@ pub(super) fn handle_pushed(context: &Context, grant: &Grant) {
     handle(context, grant, GrantSource::Push { arrived: context.now(), stamp: grant.stamp });
 }
 
-/// Wakes the waiter that a grant is for, or else passes the grant on or releases it. `source` says how and when the
+/// Wakes the waiter that a grant is for, or else releases the grant. `source` says how and when the
 /// grant arrived, from which the client computes its deadline.
 fn handle(context: &Context, grant: &Grant, source: GrantSource) {
     // The counter of another client's owner could match an unrelated owner in this table.
@@ -63,9 +63,6 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
         // If the grant is never claimed, the lock's other waiters must notice when it expires.
         timers::recheck_within(context, &mut table, &keys, grant.remaining);
         withdrawal::wake(table, owner, Stage::Won(Win::Granted(lease)));
-    } else if table.abandoned(owner).is_some_and(|abandoned| is_for(&abandoned.spec.keys)) {
-        // Gives the grant to another waiter of this client, or releases it if none can use it.
-        withdrawal::offer(context, table, owner, lease);
     } else if let Some(keys) = orphaned_lock(&table, grant, source) {
         // Replies keep reporting the grant until it is released. `begin_release` makes the client ignore them.
         table.begin_release(owner);

@@ -1,7 +1,6 @@
 //! Applies replies, push messages and losses to the table. The task that observes an event calls its handler.
 
 pub(super) mod acquire_reply;
-pub(super) mod crowd;
 pub(super) mod grant;
 pub(super) mod loss;
 mod passing;

@@ -14,12 +14,12 @@ use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::{Kind, Moment, OwnerId, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::acquire_reply::AcquireCall;
-use crate::engine::events::{crowd, withdrawal};
 use crate::engine::state::{
-    Hold, HolderKey, OwnerState, PendingAcquire, Purpose, Record, Spec, Stage, TRACKING_DELAY,
+    Crowd, Hold, HolderKey, OwnerState, PendingAcquire, Purpose, Record, Spec, Stage, TRACKING_DELAY,
+    Unserved, Win,
 };
-use crate::lease::{self, GrantedLease, Schedule};
-use crate::types::{Busy, Error, Phase};
+use crate::lease::{self, Schedule};
+use crate::types::{Busy, Error, ErrorKind, Phase};
 
 /// The result of an acquisition.
 pub(crate) enum Acquired<T = Arc<Record>> {
@@ -60,13 +60,17 @@ pub(crate) struct Acquisition<'a> {
     /// The lock was found taken, so the metrics count this acquisition as a waiter.
     is_blocked: bool,
     /// When the call began, for the elapsed time in errors and logs.
-    started: Moment,
+    pub(super) started: Moment,
     /// This value must still clean up after the owner. Cleared when the owner leaves or its hold starts.
     registered: bool,
     /// A hold has started, or an owner that has left may have changed the server. Errors then set `may_have_run`.
     changed_server: bool,
     /// The call is a part of spawned work, so it continues while a closing client waits for that work.
     is_spawned_work: bool,
+    /// The owner waits for the calls of a crowd, and not for a call of its own.
+    is_delegate: bool,
+    /// One of the call's owners has left a long queue, and the call has not got a hold since.
+    has_left_long_queue: bool,
     /// How many of the call's owners the server has rejected because of a tombstone.
     tombstones: u8,
 }
@@ -93,10 +97,24 @@ impl<'a> Acquisition<'a> {
             registered: false,
             changed_server: false,
             is_spawned_work: context.spawned.has_current_task(),
+            is_delegate: false,
+            has_left_long_queue: false,
             tombstones: 0,
         };
         acquisition.register(PendingAcquire::new(spec.clone()))?;
         Ok(acquisition)
+    }
+
+    /// Adds a delegate for the calls of `crowd`.
+    pub(crate) fn delegate(
+        context: &'a Context,
+        spec: &'a Arc<Spec>,
+        crowd: &Arc<Crowd>,
+    ) -> Result<Self, Error> {
+        let mut delegate = Self::new(context, spec)?;
+        delegate.with_pending(|pending| pending.crowd = Some(crowd.clone()))?;
+        delegate.is_delegate = true;
+        Ok(delegate)
     }
 
     /// Sets the time limit. Callers do this directly after `new`, so that `limit` and `limit_at` start together.
@@ -118,48 +136,66 @@ impl<'a> Acquisition<'a> {
         Ok(())
     }
 
-    /// Removes the pending owner from the table, and cleans up after it. With `may_offer`, another waiter may get its
-    /// grant.
-    fn unregister(&mut self, may_offer: bool) -> Option<Box<PendingAcquire>> {
+    /// Removes the pending owner from the table, and queues its release if it needs one.
+    fn unregister(&mut self) -> Option<Box<PendingAcquire>> {
         if !std::mem::take(&mut self.registered) {
             return None;
         }
         let mut table = self.context.table();
+        if self.is_delegate {
+            // A call that has taken the owner over cleans up after it.
+            table.delegate(self.owner.count)?;
+        }
         let OwnerState::Pending(pending) = table.remove(self.owner.count)? else { return None };
-        // Queues the owner's release if it needs one, or keeps the owner as abandoned if its grant can be offered.
-        withdrawal::abandon(self.context, table, self.owner, &pending, may_offer);
+        drop(table);
+        self.has_left_long_queue |= pending.has_joined_long_queue;
         // `cleanup` returns a release only if the owner may have left something on the server.
-        self.changed_server |= pending.cleanup(self.owner).is_some();
-        // The call has ended before it could take over a grant that was offered to it. That grant is released instead
-        // of offered again, or a client whose calls are all dropped could keep the lock.
-        if let Stage::Offered { owner, .. } = pending.stage {
-            withdrawal::release(self.context, self.context.table(), owner);
+        if let Some(job) = pending.cleanup(self.owner) {
+            self.changed_server = true;
+            self.context.queue_release(job);
         }
         Some(pending)
     }
 
     /// Removes the owner from the table and cleans up after it now, instead of when this value is dropped.
     pub(crate) fn leave(&mut self) {
-        // `true` lets another waiter use the owner's grant.
-        self.unregister(true);
+        self.unregister();
     }
 
     pub(super) fn has_left(&self) -> bool {
         !self.registered
     }
 
-    /// Continues as the abandoned owner whose grant was offered, and abandons the current one. Returns `false`, and
-    /// changes nothing, if the client has begun to close.
-    #[must_use]
-    pub(crate) fn take_over(&mut self, owner: u64, grant: GrantedLease) -> bool {
+    /// Continues as a delegate that has won, and returns its win and its options. The current owner must have sent no
+    /// request. Returns `None`, and changes nothing, if the delegate has left or the client has ended this call.
+    pub(super) fn take_over(&mut self, delegate: u64) -> Option<(Win, Arc<Spec>)> {
         let mut table = self.context.table();
-        let Some((current, _abandoned)) = table.take_over(self.owner.count, owner, grant) else {
-            return false;
-        };
-        let previous = std::mem::replace(&mut self.owner, self.context.owner_id(owner));
-        // The previous owner is still queued. `true` lets another waiter use a grant that it may get.
-        withdrawal::abandon(self.context, table, previous, &current, true);
-        true
+        let wants_busy = table.pending(self.owner.count)?.wants_busy;
+        let pending = table.delegate(delegate)?;
+        let Stage::Won(win) = pending.stage else { return None };
+        pending.crowd = None;
+        pending.has_joined_long_queue = false;
+        pending.wants_busy = wants_busy;
+        pending.is_spawned_work = self.is_spawned_work;
+        let spec = std::mem::replace(&mut pending.spec, self.spec.clone());
+        let unused = table.remove(self.owner.count);
+        drop((table, unused));
+        self.owner = self.context.owner_id(delegate);
+        self.entry.note_admitted();
+        Some((win, spec))
+    }
+
+    /// Records that `max_waiters` has refused the call, and returns its error.
+    pub(super) fn queue_full_error(&self) -> Error {
+        self.note_unserved(Unserved::Refused);
+        let message = self.busy().map_or("the queue is full".to_owned(), |busy| busy.to_string());
+        self.annotate(Error::new(ErrorKind::QueueFull, message))
+    }
+
+    fn note_unserved(&self, unserved: Unserved) {
+        if !self.is_delegate && self.spec.share.is_hold() {
+            self.context.crowds.note_unserved(self.spec, unserved, self.context.now());
+        }
     }
 
     /// Ends the acquisition of an owner that needs no further release. Fails if the client has been closed.
@@ -173,8 +209,7 @@ impl<'a> Acquisition<'a> {
     /// If the old owner may hold the lock, the caller must back off or wait for the release before its next request.
     /// Otherwise that request could overtake the release and find the lock taken.
     pub(crate) fn restart(&mut self) -> Result<(), Error> {
-        // `false` releases any grant of the old owner instead of offering it to another waiter.
-        let previous = self.unregister(false);
+        let previous = self.unregister();
         let former = std::mem::replace(&mut self.owner, self.context.new_owner());
         // A successor keeps the ticket and the latest holder and error. `previous` is `None` if the owner had already
         // left the table.
@@ -186,7 +221,7 @@ impl<'a> Acquisition<'a> {
     pub(super) fn restart_without_ticket(&mut self) -> Result<(), Error> {
         let mut successor = self.with_pending(|pending| pending.successor(self.owner.count))?;
         successor.ticket = None;
-        self.unregister(false);
+        self.unregister();
         self.owner = self.context.new_owner();
         self.register(successor)
     }
@@ -208,10 +243,9 @@ impl<'a> Acquisition<'a> {
         self.context.table().make_waiter(self.owner.count);
     }
 
-    /// Records that the lock was not available at once.
+    /// Counts the call as a waiter in the metrics, and warns if its own task holds the lock.
     pub(crate) fn mark_blocked(&mut self) {
-        if !std::mem::replace(&mut self.is_blocked, true) {
-            self.become_waiter();
+        if !std::mem::replace(&mut self.is_blocked, true) && !self.is_delegate {
             metrics::waiters_changed(&self.spec.class, 1);
             // One task often runs many calls of a semaphore, as with `join_all`, and they wait for each other.
             let Spec { keys, share, .. } = &**self.spec;
@@ -241,25 +275,14 @@ impl<'a> Acquisition<'a> {
     /// Like [`send`](Self::send), for a caller that has already waited for a connection. `ready` is the result of that
     /// wait, and an error in it counts as a failed request.
     pub(super) async fn send_if_ready(&mut self, purpose: Purpose, mut ready: Result<(), BackendError>) {
-        let Self { context, spec, owner, .. } = *self;
+        let Self { context, owner, .. } = *self;
         // Admission comes before the request is recorded, so the wait uses up no lease and needs no cleanup.
         if ready.is_ok() && !self.entry.try_admit() {
             let Some(admitted) = Box::pin(self.wait_for_room()).await else { return };
             ready = admitted;
         }
-        // A call that does not wait always sends its own request. The last try of a waiter may join a group.
-        let may_be_grouped = ready.is_ok() && (purpose != Purpose::Try || self.is_blocked);
-        let call = {
-            let mut table = context.table();
-            if may_be_grouped && crowd::defer(context, &mut table, &spec.keys, owner.count, purpose) {
-                None
-            } else {
-                // Nothing is sent if a grant has arrived or a recheck has begun while the caller was waiting to send.
-                let Some(call) = AcquireCall::begin(context, &mut table, owner, purpose) else { return };
-                Some(call)
-            }
-        };
-        let Some(call) = call else { return self.until_request_has_ended().await };
+        // Nothing is sent if a grant has arrived or a recheck has begun while the caller was waiting to send.
+        let Some(call) = AcquireCall::begin(context, &mut context.table(), owner, purpose) else { return };
         let result = match ready {
             Ok(()) => call.send(context).await,
             Err(error) => Err(error),
@@ -285,14 +308,13 @@ impl<'a> Acquisition<'a> {
         }
     }
 
-    /// Sleeps while a background task has a request of the owner to send or to finish. The sleep also ends if the owner
+    /// Sleeps while the recheck task has a request of the owner in flight. The sleep also ends if the owner
     /// leaves `Stage::Waiting`, or if the client is closed.
     pub(super) async fn until_request_has_ended(&self) {
         poll_fn(|task| {
             let has_request = self.with_pending(|pending| {
                 pending.waker = Some(task.waker().clone());
-                let has_request = pending.in_flight.is_some() || pending.deferred.is_some();
-                has_request && matches!(pending.stage, Stage::Waiting)
+                pending.in_flight.is_some() && matches!(pending.stage, Stage::Waiting)
             });
             if has_request.unwrap_or(false) { Poll::Pending } else { Poll::Ready(()) }
         })
@@ -404,8 +426,11 @@ impl<'a> Acquisition<'a> {
             // Identifies the current task, so that `mark_blocked` can warn if it waits for its own lock.
             holder: HolderKey::current(&spec.keys),
         });
-        crowd::note_served(context, &mut table, &spec.keys);
         drop(table);
+        self.has_left_long_queue = false;
+        if self.is_blocked {
+            context.crowds.note_served(spec);
+        }
         self.registered = false;
         self.changed_server = true;
         if wake_renewal {
@@ -452,7 +477,10 @@ impl<'a> Acquisition<'a> {
 impl Drop for Acquisition<'_> {
     fn drop(&mut self) {
         self.leave();
-        if self.is_blocked {
+        if self.has_left_long_queue {
+            self.note_unserved(Unserved::GaveUp);
+        }
+        if self.is_blocked && !self.is_delegate {
             metrics::waiters_changed(&self.spec.class, -1);
         }
     }

@@ -125,7 +125,7 @@ impl<'a> Entry<'a> {
         Ok(())
     }
 
-    fn note_admitted(&mut self) {
+    pub(super) fn note_admitted(&mut self) {
         self.is_admitted = true;
         advance(Enclosing::New, Enclosing::UnderWay);
     }

@@ -35,22 +35,25 @@ impl Acquisition<'_> {
     /// Returns `busy` as the result, or an error if the required replicas are missing.
     pub(super) async fn confirm_busy<T>(&mut self, busy: Busy) -> Result<Acquired<T>, Error> {
         if self.needs_confirmation() {
-            // Leave the queue first. A grant that arrived during the probe would block the lock without being used.
-            self.leave();
-            let timeout = self.context.settings.command_timeout;
-            // The probe tests whether the server could give a hold now, and stores nothing. Only missing replicas cast
-            // doubt on `busy`, so other errors are ignored.
-            if let Err(error) = self.context.backend.probe(&self.spec.keys, timeout).await
-                && error.kind == BackendErrorKind::Unacknowledged
-            {
-                return Err(self.error(error));
-            }
+            self.probe_replicas().await?;
         }
         Ok(Acquired::Busy(busy))
     }
 
+    /// Leaves the queue, and fails if the required replicas are missing.
+    pub(super) async fn probe_replicas(&mut self) -> Result<(), Error> {
+        // A grant that arrived during the probe would block the lock without being used.
+        self.leave();
+        // The probe tests whether the server could give a hold now, and stores nothing. Only missing replicas cast doubt on
+        // a busy lock, so other errors are ignored.
+        match self.context.backend.probe(&self.spec.keys, self.context.settings.command_timeout).await {
+            Err(error) if error.kind == BackendErrorKind::Unacknowledged => Err(self.error(error)),
+            _ => Ok(()),
+        }
+    }
+
     /// Returns `true` if `confirm_busy` must check that the replicas acknowledge writes.
-    fn needs_confirmation(&self) -> bool {
+    pub(super) fn needs_confirmation(&self) -> bool {
         // Callers only wait for a latch or barrier to open, and never hold it. `ack_timeout` is set if a hold counts
         // only once the replicas have it.
         let has_holders = !matches!(self.spec.keys.kind(), Kind::Latch | Kind::Barrier);

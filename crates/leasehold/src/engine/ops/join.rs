@@ -67,7 +67,7 @@ fn conflicting_releases(context: &Context, spec: &Spec) -> Option<tokio_util::sy
         // Waiters that have left would otherwise count towards the limit.
         return Some(all);
     }
-    if context.table().has_queued_waiters(&spec.keys, 1) {
+    if context.table().has_queued_waiters(&spec.keys) {
         // The call has to queue in any case.
         return None;
     }

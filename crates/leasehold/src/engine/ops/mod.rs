@@ -12,6 +12,7 @@ mod inherit;
 pub(super) mod inspect;
 mod join;
 pub(super) mod listing;
+mod local_wait;
 pub(super) mod multi;
 pub(super) mod pass;
 pub(super) mod queue;

@@ -14,7 +14,6 @@ use super::retry::may_retry;
 use super::time_limit::Patience;
 use crate::base::{Kind, Moment};
 use crate::engine::context::Context;
-use crate::engine::events::crowd;
 use crate::engine::state::{Purpose, ReleaseJob, Spec, Stage, Win};
 use crate::types::Error;
 
@@ -137,7 +136,6 @@ async fn pass_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired<()>, Err
 /// is released in the caller's task, because the caller may try to acquire the lock next.
 async fn finish(acquisition: &Acquisition<'_>, win: Win) -> Result<Acquired<()>, Error> {
     let Acquisition { context, spec, owner, .. } = *acquisition;
-    crowd::note_served(context, &mut context.table(), &spec.keys);
     // True if one of the owner's requests may still reach the server after the release.
     let needs_tombstone = acquisition.with_pending(|pending| pending.needs_tombstone())?;
     // `is_hold` means that the server has stored a hold for this owner, which is the exception described above.

@@ -24,7 +24,7 @@ pub(crate) type OnWait = dyn Fn(&Busy) + Send + Sync;
 /// Joins the queue and sleeps until it is the owner's turn. Returns how the owner has won, or `None` at the time limit.
 ///
 /// `retry` counts the call's backoffs. The caller keeps it, so that the delay still grows if it has to queue again.
-pub(super) async fn wait_for_turn(
+pub(crate) async fn wait_for_turn(
     acquisition: &mut Acquisition<'_>,
     mut progress: Option<&mut Progress<'_>>,
     retry: &mut u32,
@@ -32,7 +32,7 @@ pub(super) async fn wait_for_turn(
     loop {
         Box::pin(join_queue(acquisition)).await?;
         if !matches!(acquisition.stage()?, Stage::Won(_)) {
-            // Counts the call as a waiter in the metrics, and warns if its own task holds the lock.
+            acquisition.become_waiter();
             acquisition.mark_blocked();
         }
         if acquisition.limit.is_set() {
@@ -40,15 +40,6 @@ pub(super) async fn wait_for_turn(
         }
         let recovery = match next_stage(acquisition, progress.as_deref_mut()).await? {
             Stage::Won(win) => return Ok(Some(win)),
-            // Another call of this client has ended without using its grant. This call continues as that owner.
-            Stage::Offered { owner, grant } => {
-                if acquisition.take_over(owner, *grant) {
-                    return Ok(Some(Win::Granted(*grant)));
-                }
-                // Closing has released that grant. Spawned work keeps waiting, and any other call fails at its next step.
-                acquisition.resume_waiting();
-                continue;
-            }
             Stage::Withdrawn => return Ok(None),
             // A failure or a refusal. The wait continues with a new request, unless `recover` returns an error.
             stage => Box::pin(recover(acquisition, stage, retry)),
@@ -82,6 +73,7 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
         if !matches!(acquisition.stage()?, Stage::Waiting) {
             break;
         }
+        acquisition.become_waiter();
         acquisition.mark_blocked();
         acquisition.phase = Phase::Subscribe;
         if let Some(subscription) = subscribe() {
@@ -191,10 +183,7 @@ pub(super) async fn recover(
         }
         // The key holds another program's value that is not a lock or never expires.
         Stage::Foreign(message) => Err(acquisition.annotate(Error::new(ErrorKind::Foreign, message))),
-        Stage::QueueFull => {
-            let message = acquisition.busy().map_or("the queue is full".to_owned(), |busy| busy.to_string());
-            Err(acquisition.annotate(Error::new(ErrorKind::QueueFull, message)))
-        }
+        Stage::QueueFull => Err(acquisition.queue_full_error()),
         // The owner has a tombstone, so only a new owner can acquire the lock.
         _ => acquisition.restart(),
     }
@@ -239,7 +228,7 @@ async fn back_off_or_fail(
 }
 
 /// Calls the `on_wait` callback when the holder or the waiter's place changes.
-pub(super) struct Progress<'a> {
+pub(crate) struct Progress<'a> {
     /// The user's `on_wait` callback.
     callback: &'a OnWait,
     /// The previous report, so that it is not repeated: whether the lock had a holder, the holder's token, and the
@@ -253,7 +242,7 @@ impl<'a> Progress<'a> {
     }
 
     /// Calls the callback, unless `busy` has the same holder and place as the previous report.
-    fn report(&mut self, busy: &Busy) {
+    pub(super) fn report(&mut self, busy: &Busy) {
         // `None` if there is no holder, or if it is not a client of this library.
         let token = busy.holder().and_then(Holder::client).map(ClientHolder::token);
         let current = (busy.holder().is_some(), token, busy.place());

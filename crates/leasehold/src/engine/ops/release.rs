@@ -9,7 +9,7 @@ use crate::backend::api::{BackendError, ReleaseReply, Reply};
 use crate::base::{Class, HoldState, Keys, Kind, LostReason, Moment, Outcome, OwnerId, metrics, panic};
 use crate::engine::context::Context;
 use crate::engine::events::{grant, loss, timers, withdrawal, work};
-use crate::engine::state::{IfAbandoned, Record, ReleaseJob};
+use crate::engine::state::{IfAbandoned, Record, ReleaseJob, Unserved};
 use crate::types::{Error, Phase};
 
 /// Releases a hold whose last guard is gone. If the release fails or the future is dropped, the cleanup task takes
@@ -96,7 +96,7 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
 }
 
 /// Applies what the reply to a release that was sent at `sent` means for this client's waiters. Returns its body.
-pub(crate) fn apply_reply(
+fn apply_reply(
     context: &Context,
     job: &ReleaseJob,
     reply: Reply<ReleaseReply>,
@@ -108,6 +108,10 @@ pub(crate) fn apply_reply(
         // then knows that the grant needs no second release. A withdrawal does not set the time, because it leaves a
         // grant valid.
         lock.released_at = context.now();
+    }
+    if let (Some(waiter), ReleaseReply::Released { .. }) = (&job.waiter, &reply.body) {
+        // The call was dropped just as it got a grant. If most calls are, even a short queue starts no holds.
+        context.crowds.note_unserved(waiter, Unserved::GaveUp, context.now());
     }
     match &reply.body {
         // A side key of the wrong type, or a channel that the ACL denies, has prevented the hand-over.

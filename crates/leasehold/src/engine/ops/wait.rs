@@ -7,10 +7,11 @@ use std::time::Duration;
 use super::acquisition::{Accepted, Acquired, Acquisition};
 use super::claim::accept_win;
 use super::inherit;
+use super::local_wait::{self, LocalWait};
 use super::queue::{OnWait, Progress, wait_for_turn};
 use super::try_acquire::try_now;
 use crate::engine::context::Context;
-use crate::engine::state::{GrantSharing, Record, Spec};
+use crate::engine::state::Spec;
 use crate::types::Error;
 
 /// Waits for the lock in queue order. Without a time limit (`within`), an unreachable server is retried indefinitely.
@@ -23,20 +24,16 @@ pub(crate) async fn wait(
 ) -> Result<Acquired, Error> {
     let mut acquisition = Acquisition::new(context, spec)?;
     acquisition.limit_to(within);
-    acquisition.with_pending(|pending| {
-        // This call may use the grant of a dropped call of this client, and pass on its own if it is dropped.
-        pending.sharing = GrantSharing::Allowed;
-        // While queued, the owner stores who holds the lock only if a timeout or the callback may report that.
-        pending.wants_busy = within.is_some() || on_wait.is_some();
-    })?;
+    // While queued, the owner stores who holds the lock only if a timeout or the callback may report that.
+    acquisition.with_pending(|pending| pending.wants_busy = within.is_some() || on_wait.is_some())?;
     let mut progress = on_wait.map(Progress::new).map(Box::new);
     if within.is_some() {
         // Boxed, to keep the future of a waiter without a limit small.
         return Box::pin(wait_within_limit(&mut acquisition, progress.as_deref_mut())).await;
     }
-    let record = wait_for_hold(&mut acquisition, progress.as_deref_mut()).await?;
-    // `record` is `None` only after a time limit, so the fallback is not expected here.
-    record.map(Acquired::Held).ok_or_else(|| acquisition.no_reply_error())
+    let acquired = wait_for_hold(&mut acquisition, progress.as_deref_mut()).await?;
+    // `acquired` is `None` only after a time limit, so the fallback is not expected here.
+    acquired.ok_or_else(|| acquisition.no_reply_error())
 }
 
 /// Waits for the lock until the time limit. If no reply from about that time shows a holder, the call tries the lock
@@ -50,8 +47,8 @@ async fn wait_within_limit(
     // head of the queue. An inherited ticket is not passed on again.
     let has_inherited_ticket = inherit::take_ticket(acquisition);
     let call = async {
-        if let Some(record) = wait_for_hold(acquisition, progress).await? {
-            return Ok(Acquired::Held(record));
+        if let Some(acquired) = wait_for_hold(acquisition, progress).await? {
+            return Ok(acquired);
         }
         // The limit has passed. `busy` is the holder that a reply from about that time has shown.
         if let Some(busy) = acquisition.busy_at_limit()? {
@@ -75,29 +72,33 @@ async fn wait_within_limit(
 }
 
 /// Waits for the owner's turn and starts the hold. Queues again if the lease or grant turns out to be unusable. Returns
-/// `None` if the time limit is reached first.
+/// `None` if the owner has withdrawn from the server's queue at the time limit.
 async fn wait_for_hold(
     acquisition: &mut Acquisition<'_>,
     mut progress: Option<&mut Progress<'_>>,
-) -> Result<Option<Arc<Record>>, Error> {
+) -> Result<Option<Acquired>, Error> {
+    let mut win_of_delegate = None;
+    if let Some(crowd) = acquisition.context.crowds.find(acquisition.spec) {
+        match Box::pin(local_wait::wait(acquisition, &crowd, progress.as_deref_mut())).await? {
+            LocalWait::Won(win) => win_of_delegate = Some(win),
+            LocalWait::Busy(busy) => return Ok(Some(Acquired::Busy(busy))),
+            LocalWait::Dismissed => {}
+        }
+    }
     let mut retry = 0;
     loop {
-        let Some(win) = wait_for_turn(acquisition, progress.as_deref_mut(), &mut retry).await? else {
-            return Ok(None);
+        let win = match win_of_delegate.take() {
+            None => wait_for_turn(acquisition, progress.as_deref_mut(), &mut retry).await?,
+            win => win,
         };
+        let Some(win) = win else { return Ok(None) };
         // `Unconfirmed` means that only another request can show whether the owner holds the lock. `Unusable` means
         // that the hold must be released, because too little of its lease is left or the replicas did not acknowledge
         // it.
         match Box::pin(accept_win(acquisition, win)).await? {
-            Accepted::Held(record) => return Ok(Some(record)),
-            // The same owner repeats its request, unless it was taken over from a dropped call. The withdrawal of that
-            // call may still arrive, and would remove the owner from the queue.
-            Accepted::Unconfirmed
-                if acquisition.with_pending(|pending| pending.sharing)? != GrantSharing::TakenOver =>
-            {
-                acquisition.resume_waiting();
-            }
-            Accepted::Unconfirmed | Accepted::Unusable => {
+            Accepted::Held(record) => return Ok(Some(Acquired::Held(record))),
+            Accepted::Unconfirmed => acquisition.resume_waiting(),
+            Accepted::Unusable => {
                 acquisition.restart()?;
                 // Without a pause, the next request could overtake the old owner's release.
                 Box::pin(acquisition.context.back_off(retry)).await;

@@ -1,11 +1,13 @@
 //! The queue of releases for the cleanup task.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
 
 use super::pending_requests::PendingRequest;
 use super::record::Record;
+use super::spec::Spec;
 use crate::backend::api::{Release, TOMBSTONE_TTL, Target};
 use crate::base::{Class, Keys, LostReason, Moment, OwnerId};
 
@@ -22,8 +24,10 @@ pub(crate) struct ReleaseJob {
     /// The owner never got a guard, so it usually has only a queue entry. A new wait can then often be sent without
     /// waiting for this release.
     pub(crate) is_departure: bool,
-    /// The owner is not known to have a hold or a grant, so no other waiter is delayed if the job waits for a group.
-    pub(crate) may_be_grouped: bool,
+    /// The owner is not known to have a hold or a grant, so no other waiter is delayed if the job waits for the window.
+    pub(crate) waits_for_room: bool,
+    /// The options of a call that has left the queue. If the release finds a grant, that grant was wasted.
+    pub(crate) waiter: Option<Arc<Spec>>,
     /// The server keeps the lock unavailable until this long after its acquisition.
     pub(crate) min_hold: Duration,
     /// The metrics label and the deadline of a hold whose guard was dropped. If the release finds the hold missing
@@ -49,7 +53,8 @@ impl ReleaseJob {
             tombstone,
             is_withdrawal: false,
             is_departure: true,
-            may_be_grouped: false,
+            waits_for_room: false,
+            waiter: None,
             min_hold,
             report_loss: None,
             not_before: None,
@@ -59,7 +64,7 @@ impl ReleaseJob {
 
     /// Removes a waiter from the queue, unless it has a grant.
     pub(crate) fn withdrawal(keys: &Keys, owner: OwnerId) -> Self {
-        Self { is_withdrawal: true, may_be_grouped: true, ..Self::for_owner(keys, owner, false) }
+        Self { is_withdrawal: true, waits_for_room: true, ..Self::for_owner(keys, owner, false) }
     }
 
     /// Releases a hold that has ended.

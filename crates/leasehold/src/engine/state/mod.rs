@@ -1,8 +1,9 @@
 //! The data that the engine keeps for a client. Nothing here sends a request.
 
 mod cleanup_queue;
-mod demand;
-mod groups;
+mod crowd;
+mod crowds;
+mod delegate_limit;
 mod holders;
 mod lateness;
 mod limit;
@@ -10,6 +11,7 @@ mod lost_races;
 mod pending;
 mod pending_requests;
 mod phase;
+mod pressure;
 mod record;
 mod renewal_queue;
 mod spawned;
@@ -26,12 +28,13 @@ mod warning_limit;
 mod watches;
 
 pub(super) use cleanup_queue::{CleanupQueue, ReleaseJob};
-pub(super) use demand::Demand;
-pub(super) use groups::Groups;
+pub(super) use crowd::{Crowd, Message};
+pub(super) use crowds::Crowds;
 pub(super) use holders::HolderKey;
 pub(super) use lateness::Lateness;
-pub(super) use pending::{Abandoned, GrantSharing, PendingAcquire, Purpose, Stage, Win};
+pub(super) use pending::{PendingAcquire, Purpose, Sighting, Stage, Win};
 pub(super) use pending_requests::PendingRequests;
+pub(super) use pressure::{LONG_QUEUE, Unserved};
 pub(crate) use record::Record;
 pub(super) use renewal_queue::MAX_BATCH;
 pub(crate) use spawned::{Lifecycle, SpawnedTasks};

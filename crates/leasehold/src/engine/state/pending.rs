@@ -8,6 +8,7 @@ use std::task::Waker;
 use std::time::Duration;
 
 use super::cleanup_queue::ReleaseJob;
+use super::crowd::Crowd;
 use super::spec::Spec;
 use crate::backend::api::{BackendError, LastContact, Ticket};
 use crate::base::{Moment, OwnerId};
@@ -27,8 +28,6 @@ pub(crate) struct PendingAcquire {
     pub(crate) ticket: Option<Ticket>,
     /// The request that has no result yet. An owner has at most one.
     pub(crate) in_flight: Option<Purpose>,
-    /// The request that the join task has yet to send, because the name has a crowd.
-    pub(crate) deferred: Option<Purpose>,
     pub(super) residue: ServerResidue,
     /// When the current request was first sent, which is the earliest time at which its lease can have begun. Kept
     /// across retries while its outcome is unknown.
@@ -49,7 +48,10 @@ pub(crate) struct PendingAcquire {
     pub(crate) wants_busy: bool,
     /// The error of the latest request, if it failed. A call that times out reports it instead of a busy lock.
     pub(crate) error: Option<Box<BackendError>>,
-    pub(crate) sharing: GrantSharing,
+    /// Set while the owner is a delegate, which waits for the calls of this crowd.
+    pub(crate) crowd: Option<Arc<Crowd>>,
+    /// The call has joined a long queue, and so adds to the pressure for a crowd if it gives up.
+    pub(crate) has_joined_long_queue: bool,
     /// The call is a part of spawned work, so it continues while a closing client waits for that work.
     pub(crate) is_spawned_work: bool,
 }
@@ -65,34 +67,11 @@ enum Membership {
     Queued,
 }
 
-/// Whether a grant can pass between this owner and the client's other waiters when a call is dropped.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum GrantSharing {
-    /// The caller does not wait for a hold.
-    Never,
-    /// The caller can use the grant of a dropped call, and other callers can use its own.
-    Allowed,
-    /// The caller has taken this owner and its grant over from a dropped call. That grant is not passed on again, or a
-    /// client whose calls are all dropped could keep the lock. The caller can still use another dropped call's grant.
-    TakenOver,
-}
-
 /// What a reply has shown of the holder, and the earliest moment that it can describe.
 #[derive(Clone)]
 pub(crate) struct Sighting {
     pub(crate) busy: Busy,
     pub(crate) at: Moment,
-}
-
-/// An owner whose call was dropped, and whose grant another waiter could use. No release has been sent for it.
-pub(crate) struct Abandoned {
-    pub(crate) spec: Arc<Spec>,
-    /// Sent if the withdrawal fails or no waiter takes the grant. Until that is known, it is registered as pending, so
-    /// that the requests that must not overtake it already wait.
-    pub(crate) release: ReleaseJob,
-    /// A waiter has been offered the grant. Both a push message and the withdrawal's reply can report that grant, and
-    /// it must not go to a second waiter.
-    pub(crate) is_offered: bool,
 }
 
 /// Why a request is sent.
@@ -127,11 +106,6 @@ pub(crate) enum Stage {
     /// There is no result yet.
     Waiting,
     Won(Win),
-    /// The caller can continue as this abandoned owner, which has a grant.
-    Offered {
-        owner: u64,
-        grant: Box<GrantedLease>,
-    },
     /// The time limit has passed, but a grant is still accepted until the server replies to the withdrawal.
     Withdrawing,
     /// The time limit has passed without a grant.
@@ -179,7 +153,6 @@ impl PendingAcquire {
             stage: Stage::Waiting,
             ticket: None,
             in_flight: None,
-            deferred: None,
             residue: ServerResidue::None,
             first_sent: None,
             queued_at: 0,
@@ -190,47 +163,26 @@ impl PendingAcquire {
             former_owners: Box::default(),
             wants_busy: true,
             error: None,
-            sharing: GrantSharing::Never,
+            crowd: None,
+            has_joined_long_queue: false,
             is_spawned_work: false,
         }
     }
 
-    /// Returns the state of a new owner that replaces this one, whose number is `owner`.
+    /// Returns the state of a new owner that replaces this one, whose number is `owner`. It remains a waiter with the same
+    /// ticket, and keeps the latest holder and error in case the caller times out before the next reply.
     pub(crate) fn successor(&self, owner: u64) -> Self {
         let earlier = self.former_owners.iter().copied().take(MAX_FORMER_OWNERS - 1);
-        Self { former_owners: std::iter::once(owner).chain(earlier).collect(), ..self.continued() }
-    }
-
-    /// Returns the state with which the call continues as another owner. It remains a waiter with the same ticket, and
-    /// keeps the latest holder and error in case the caller times out before the next reply.
-    fn continued(&self) -> Self {
         Self {
             membership: if self.is_waiter() { Membership::Waiter } else { Membership::Outside },
             ticket: self.ticket,
             sighting: self.sighting.clone(),
-            former_owners: self.former_owners.clone(),
+            former_owners: std::iter::once(owner).chain(earlier).collect(),
             wants_busy: self.wants_busy,
             error: self.error.clone(),
             is_spawned_work: self.is_spawned_work,
-            // The new owner has no grant, so it has not taken one over.
-            sharing: if self.sharing == GrantSharing::Never {
-                GrantSharing::Never
-            } else {
-                GrantSharing::Allowed
-            },
+            crowd: self.crowd.clone(),
             ..Self::new(self.spec.clone())
-        }
-    }
-
-    /// Returns the state with which this owner's caller takes over an abandoned owner and its `grant`.
-    /// `needs_tombstone` is `true` if a request of the abandoned owner may still reach the server.
-    pub(crate) fn with_offered_grant(&self, grant: GrantedLease, needs_tombstone: bool) -> Self {
-        let residue = if needs_tombstone { ServerResidue::Unknown } else { ServerResidue::Known };
-        Self {
-            stage: Stage::Won(Win::Granted(grant)),
-            residue,
-            sharing: GrantSharing::TakenOver,
-            ..self.continued()
         }
     }
 
@@ -290,11 +242,10 @@ impl PendingAcquire {
     }
 
     /// Returns `true` if a withdrawal is useful, because the server may make a grant just as the owner leaves. That
-    /// requires an owner that has no result of its own, is queued, and asks for a hold. An `Offered` grant belongs to
-    /// another owner, so it does not count. After a failed request, the server is not expected to answer a withdrawal
-    /// either.
+    /// requires an owner that has no result, is queued, and asks for a hold. After a failed request, the server is not
+    /// expected to answer a withdrawal either.
     pub(crate) fn can_withdraw(&self) -> bool {
-        let is_waiting = matches!(self.stage, Stage::Waiting | Stage::Withdrawing | Stage::Offered { .. });
+        let is_waiting = matches!(self.stage, Stage::Waiting);
         is_waiting && self.is_queued() && self.error.is_none() && self.spec.share.is_hold()
     }
 
@@ -322,8 +273,6 @@ impl PendingAcquire {
     /// Records that a request is being sent, and returns the time of its first transmission.
     pub(crate) fn begin_request(&mut self, purpose: Purpose, now: Moment) -> Moment {
         self.in_flight = Some(purpose);
-        // If this is a recheck, its reply also serves a caller whose own request is waiting for a group.
-        self.deferred = None;
         *self.first_sent.get_or_insert(now)
     }
 
@@ -379,7 +328,8 @@ impl PendingAcquire {
     pub(crate) fn cleanup(&self, owner: OwnerId) -> Option<ReleaseJob> {
         let needs_release = self.in_flight.is_some() || self.residue != ServerResidue::None;
         needs_release.then(|| ReleaseJob {
-            may_be_grouped: !matches!(self.stage, Stage::Won(_)),
+            waits_for_room: !matches!(self.stage, Stage::Won(_)),
+            waiter: (self.ticket.is_some() && self.crowd.is_none()).then(|| self.spec.clone()),
             ..ReleaseJob::for_owner(&self.spec.keys, owner, self.needs_tombstone())
         })
     }

@@ -70,12 +70,6 @@ impl Spec {
         }
     }
 
-    /// Whether the server stores the same hold for both, so that either can use the other's grant.
-    pub(crate) fn has_same_hold(&self, other: &Self) -> bool {
-        (self.share, self.lease, self.lease_kind) == (other.share, other.lease, other.lease_kind)
-            && self.holder_info == other.holder_info
-    }
-
     /// Builds the request that extends a grant to the full lease.
     pub(crate) fn claim(&self, owner: OwnerId) -> Claim<'_> {
         Claim {

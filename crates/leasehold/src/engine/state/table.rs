@@ -10,10 +10,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::task::Waker;
 
-use super::demand::Demand;
-use super::groups::Groups;
+use super::crowd::Crowd;
 use super::holders::{HolderKey, Holders};
-use super::pending::{Abandoned, GrantSharing, PendingAcquire, Purpose, ServerResidue, Stage};
+use super::pending::{PendingAcquire, Purpose, ServerResidue, Stage};
 use super::record::Record;
 use super::renewal_queue::{RenewalQueue, bucket_end};
 use super::spawned::Lifecycle;
@@ -23,14 +22,10 @@ use super::vacated::VacatedTickets;
 use super::waiters::{AwaitedLock, Waiters, position};
 use crate::backend::api::{Renew, Ticket};
 use crate::base::{Clock, Keys, LostReason, Moment, metrics};
-use crate::lease::{self, GrantedLease, Schedule, Step};
-
-/// The most waiters that are considered for one grant, which bounds the time for which the table is locked.
-const MAX_CANDIDATES: usize = 256;
+use crate::lease::{self, Schedule, Step};
 
 pub(crate) enum OwnerState {
     Pending(Box<PendingAcquire>),
-    Abandoned(Box<Abandoned>),
     Held(Box<Hold>),
     /// Another process may adopt the hold, under a new owner. Messages about this owner are ignored until its deadline,
     /// when it is released in case no process has adopted it.
@@ -79,10 +74,6 @@ pub(crate) struct Table {
     owners: BTreeMap<u64, OwnerState>,
     /// The waiters of each lock in queue order, and the lock's recheck timer.
     pub(crate) waiters: Waiters,
-    /// Decides which names have a crowd of acquire requests.
-    pub(crate) demand: Demand,
-    /// The owners whose acquire requests the join task has yet to send. Those that have left are skipped then.
-    pub(crate) joins: Groups<u64>,
     /// The tickets of calls that timed out at the head of a queue, kept so that the next call can resume there.
     pub(crate) vacated: VacatedTickets,
     /// The held and handed-off owners by wake-up time, so that the renewal task visits only those that are due.
@@ -116,10 +107,6 @@ impl Table {
         if let OwnerState::Held(hold) = self.get(owner)? { Some(hold) } else { None }
     }
 
-    pub(crate) fn abandoned(&mut self, owner: u64) -> Option<&mut Abandoned> {
-        if let OwnerState::Abandoned(state) = self.owners.get_mut(&owner)? { Some(state) } else { None }
-    }
-
     pub(crate) fn owners_where(&self, filter: impl Fn(&OwnerState) -> bool) -> Vec<u64> {
         self.owners.iter().filter(|(_, state)| filter(state)).map(|(owner, _)| *owner).collect()
     }
@@ -145,7 +132,7 @@ impl Table {
                 metrics::hold_ended(&hold.record.class, &self.clock, hold.record.acquired_at);
             }
             OwnerState::HandedOff(record) => self.renewals.remove(record.deadline(), owner),
-            OwnerState::Pending(_) | OwnerState::Abandoned(_) | OwnerState::Releasing => {}
+            OwnerState::Pending(_) | OwnerState::Releasing => {}
         }
         Some(state)
     }
@@ -161,41 +148,18 @@ impl Table {
         }
     }
 
-    /// Adds an owner whose call has ended, but whose grant another waiter could use.
-    pub(crate) fn abandon(&mut self, owner: u64, abandoned: Abandoned) {
-        self.owners.insert(owner, OwnerState::Abandoned(Box::new(abandoned)));
+    /// Returns the state of an owner while it is a delegate, and so until a call takes it over.
+    pub(crate) fn delegate(&mut self, owner: u64) -> Option<&mut PendingAcquire> {
+        self.pending(owner).filter(|pending| pending.crowd.is_some())
     }
 
-    /// Lets the caller of `waiter` continue as the abandoned `owner`, so that it can use that owner's `grant`. Returns
-    /// the former states of both, or `None` if the client is closing or either owner has changed state.
-    pub(crate) fn take_over(
-        &mut self,
-        waiter: u64,
-        owner: u64,
-        grant: GrantedLease,
-    ) -> Option<(Box<PendingAcquire>, OwnerState)> {
-        // The caller inherits the abandoned owner's need for a tombstone, because a request of that owner may still
-        // arrive.
-        let tombstone = self.abandoned(owner)?.release.tombstone;
-        let pending = self.pending(waiter)?.with_offered_grant(grant, tombstone);
-        let abandoned = (self.lifecycle == Lifecycle::Open).then(|| self.remove(owner))??;
-        // The waiter is removed last, because removing a lock's last waiter discards its recheck timer and the readings
-        // of the server's clock from which a grant's deadline is computed.
-        self.insert_pending(owner, pending);
-        let OwnerState::Pending(previous) = self.remove(waiter)? else { return None };
-        Some((previous, abandoned))
-    }
-
-    /// Returns the last idle waiter in the queue that could use a grant for `spec`. The last is chosen because the
-    /// oldest calls are the next to be dropped, which would waste the grant.
-    pub(crate) fn newest_waiter_like(&self, spec: &Spec) -> Option<u64> {
-        let with_ticket = self.waiters.get(&spec.keys)?.waiting.range(..position(None, 0));
-        // `GrantSharing::Never` marks a caller that does not wait for a hold. A waiter that is not queued may already
-        // have a grant, and one that is not idle may get its own result. `has_same_hold` compares the share, the lease
-        // and the holder's label, which the server has already stored with the grant.
-        with_ticket.rev().take(MAX_CANDIDATES).map(|(_, owner)| *owner).find(|owner| {
-            matches!(self.get(*owner), Some(OwnerState::Pending(pending))
-                if pending.sharing != GrantSharing::Never && pending.is_queued() && pending.is_idle() && pending.spec.has_same_hold(spec))
+    /// Returns a delegate of `crowd` that can repeat its request. The search starts at the end of the queue, because the
+    /// calls from before the crowd are at its head.
+    pub(crate) fn idle_delegate(&self, keys: &Keys, crowd: &Arc<Crowd>) -> Option<u64> {
+        self.waiters.get(keys)?.waiting().rev().find(|owner| {
+            let Some(OwnerState::Pending(pending)) = self.get(*owner) else { return false };
+            let is_of_crowd = pending.crowd.as_ref().is_some_and(|own| Arc::ptr_eq(own, crowd));
+            is_of_crowd && pending.is_queued() && pending.is_idle()
         })
     }
 
@@ -216,10 +180,9 @@ impl Table {
         }
     }
 
-    /// Returns `true` if at least `count` of this client's waiters have a place in the lock's queue.
-    pub(crate) fn has_queued_waiters(&self, keys: &Keys, count: usize) -> bool {
-        let queued = |lock: &AwaitedLock| lock.waiting.range(..position(None, 0)).take(count).count();
-        self.waiters.get(keys).map_or(0, queued) == count
+    /// Returns `true` if one of this client's waiters has a place in the lock's queue.
+    pub(crate) fn has_queued_waiters(&self, keys: &Keys) -> bool {
+        self.waiters.get(keys).is_some_and(|lock| lock.waiting.range(..position(None, 0)).next().is_some())
     }
 
     /// Sets the stage of a pending owner, without waking its caller. Does nothing for any other owner.
@@ -430,7 +393,7 @@ impl Table {
                     self.renewals.insert(hold.wake_at(), *owner);
                 }
                 OwnerState::HandedOff(record) => self.renewals.insert(record.deadline(), *owner),
-                OwnerState::Pending(_) | OwnerState::Abandoned(_) | OwnerState::Releasing => {}
+                OwnerState::Pending(_) | OwnerState::Releasing => {}
             }
         }
     }

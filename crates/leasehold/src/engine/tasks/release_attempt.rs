@@ -1,4 +1,4 @@
-//! One attempt of the cleanup task to send a release or a group of them, and what follows from its result.
+//! One attempt of the cleanup task to send a release, and what follows from its result.
 
 use std::fmt::Display;
 
@@ -6,10 +6,10 @@ use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
 use crate::backend::api::{BackendError, ReleaseReply};
-use crate::base::{Keys, Outcome};
+use crate::base::Outcome;
 use crate::engine::context::Context;
 use crate::engine::events::withdrawal;
-use crate::engine::ops::release::{apply_reply, outcome, report_late_loss, send_release};
+use crate::engine::ops::release::{outcome, report_late_loss, send_release};
 use crate::engine::state::ReleaseJob;
 
 /// What follows an attempt.
@@ -32,7 +32,7 @@ pub(super) async fn attempt<'a>(active: ActiveJob<'a>, stop: &CancellationToken)
     {
         return Next::Done;
     }
-    let admitted = if job.may_be_grouped { context.admit_under_way(&job.keys).await } else { Ok(()) };
+    let admitted = if job.waits_for_room { context.admit_under_way(&job.keys).await } else { Ok(()) };
     let result = match admitted {
         Ok(()) => send_release(context, job).await,
         Err(error) => Err(error),
@@ -42,29 +42,6 @@ pub(super) async fn attempt<'a>(active: ActiveJob<'a>, stop: &CancellationToken)
         active.back_off(stop).await;
     }
     next
-}
-
-/// Sends a group of jobs for one name. It does not wait for a backoff delay, which would hold up the name's next group.
-pub(super) async fn attempt_group<'a>(
-    context: &'a Context,
-    keys: &Keys,
-    mut group: Vec<ActiveJob<'a>>,
-    stop: &CancellationToken,
-) -> Vec<Next<'a>> {
-    // Under overload, most grants go to waiters whose withdrawals are waiting for their group.
-    group.retain(|ActiveJob { job, .. }| {
-        !job.is_withdrawal || withdrawal::is_needed(context, job.owner.count)
-    });
-    let Some(backend) = context.backend.group_ops(keys) else { return Vec::new() };
-    let requests: Vec<_> = group.iter().map(|active| active.job.request()).collect();
-    let sent = context.now();
-    let results = backend.release_group(&requests, context.settings.command_timeout).await;
-    // The reply to one job can have the grant of another, which must arrive before that job ends its withdrawal.
-    let apply = |(active, result): (&ActiveJob<'_>, Result<_, _>)| {
-        result.map(|reply| apply_reply(context, &active.job, reply, sent))
-    };
-    let results: Vec<_> = group.iter().zip(results).map(apply).collect();
-    group.into_iter().zip(results).map(|(active, result)| settle(active, result, stop)).collect()
 }
 
 /// Decides from its `result` what follows an attempt.
@@ -142,7 +119,7 @@ pub(super) struct ActiveJob<'a> {
     context: &'a Context,
     pub(super) job: ReleaseJob,
     /// The number of failed attempts, which determines the backoff delay.
-    pub(super) failures: u32,
+    failures: u32,
     /// The job is a withdrawal that has removed its owner from the queue, so the owner may need no release.
     left_queue: bool,
 }
@@ -153,7 +130,7 @@ impl<'a> ActiveJob<'a> {
     }
 
     /// Waits before a retry. Stopping cuts the delay short for one last attempt.
-    pub(super) async fn back_off(&self, stop: &CancellationToken) {
+    async fn back_off(&self, stop: &CancellationToken) {
         stop.run_until_cancelled(self.context.back_off(self.failures.saturating_sub(1))).await;
     }
 
@@ -167,7 +144,7 @@ impl<'a> ActiveJob<'a> {
 impl Drop for ActiveJob<'_> {
     fn drop(&mut self) {
         if self.job.is_withdrawal {
-            // Wakes the caller that waits for the withdrawal, or removes or releases an abandoned owner.
+            // Wakes the caller that waits for the withdrawal.
             withdrawal::finish(self.context, self.job.owner.count, self.left_queue);
         } else {
             // Removes the entry that made the client ignore messages about this owner during its release.

@@ -13,7 +13,7 @@ const SEMAPHORE: &str = "crowded semaphore";
 const RW_LOCK: &str = "crowded rw";
 const PERMITS: u32 = 3;
 
-/// Enough calls that the client sends some of their requests, and some of their withdrawals, in groups.
+/// Enough calls that the later ones wait in the client, behind delegates.
 const CROWD: usize = 220;
 
 pub(super) struct Rush<'a> {
@@ -26,19 +26,22 @@ pub(super) struct Rush<'a> {
 }
 
 impl Rush<'_> {
-    /// `client` is `None` for a quorum, which has only exclusive locks and sends no groups.
+    /// `client` is `None` for a quorum, which has only exclusive locks.
     pub(super) async fn run(&self, client: Option<&Client>) {
         let mut rng = self.world.rng();
         let (name, calls) = match client {
             Some(_) if rng.u8(..3) == 0 => (rng.choice([crowd::NAME, SEMAPHORE, RW_LOCK]).unwrap(), CROWD),
             _ => (crowd::NAME, 12),
         };
-        join_all((0..calls).map(|_| self.call(client, name))).await;
+        // The first half arrives at once and forms the crowd. The second arrives while the first gives up.
+        let arrivals = (0..calls).map(|call| if call < calls / 2 || calls < CROWD { 3 } else { 40 });
+        join_all(arrivals.map(|spread| self.call(client, name, spread))).await;
     }
 
-    async fn call(&self, client: Option<&Client>, name: &str) -> Option<()> {
+    /// The call starts within `spread` times the latency.
+    async fn call(&self, client: Option<&Client>, name: &str, spread: u64) -> Option<()> {
         let mut rng = self.world.rng();
-        sleep(ms(rng.u64(..3 * self.max_latency))).await;
+        sleep(ms(rng.u64(..spread * self.max_latency))).await;
         let [limit, dropped_after] = [(); 2].map(|()| ms(rng.u64(1..30 * self.max_latency)));
         let max_waiters = if rng.u8(..8) == 0 { 100 } else { u32::MAX };
         let share = match name {

@@ -1,7 +1,7 @@
 //! Records who holds a lock on the servers, including the holds that no client knows about.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use leasehold_model::{Entry, Server};
@@ -9,8 +9,11 @@ use parking_lot::Mutex;
 
 use crate::base::{Keys, OwnerId};
 
-/// The samples of one lock, oldest first. The lock is sampled for as long as this exists.
+/// The samples of one lock, oldest first. The lock is sampled for as long as this exists, and for `LINGER` more.
 pub(in crate::simulation) type Samples = Arc<Mutex<Vec<Sample>>>;
+
+/// A call can rely on a reply from shortly before its start.
+const LINGER: Duration = Duration::from_secs(6);
 
 /// The state of a taken lock on one primary.
 pub(in crate::simulation) struct Sample {
@@ -46,7 +49,8 @@ fn parse_owner(bytes: &[u8]) -> Option<OwnerId> {
 
 struct WatchedLock {
     queue_key: String,
-    samples: Weak<Mutex<Vec<Sample>>>,
+    samples: Samples,
+    last_used: Duration,
 }
 
 /// The locks that are being sampled.
@@ -54,26 +58,26 @@ struct WatchedLock {
 pub(in crate::simulation) struct Occupancy(BTreeMap<String, WatchedLock>);
 
 impl Occupancy {
-    pub(in crate::simulation) fn watch(&mut self, keys: &Keys) -> Samples {
-        if let Some(samples) = self.0.get(keys.name()).and_then(|lock| lock.samples.upgrade()) {
-            return samples;
-        }
-        let samples = Samples::default();
-        let lock = WatchedLock { queue_key: keys.queue().concat(), samples: Arc::downgrade(&samples) };
-        self.0.insert(keys.name().to_owned(), lock);
-        samples
+    pub(in crate::simulation) fn watch(&mut self, keys: &Keys, now: Duration) -> Samples {
+        let new =
+            || WatchedLock { queue_key: keys.queue().concat(), samples: Samples::default(), last_used: now };
+        let lock = self.0.entry(keys.name().to_owned()).or_insert_with(new);
+        lock.last_used = now;
+        lock.samples.clone()
     }
 
     /// Samples a primary after a request, so every state that a reply can describe has a sample.
     pub(super) fn sample(&mut self, server: &Server, at: Duration, clock: i64) {
         self.0.retain(|name, lock| {
-            let Some(samples) = lock.samples.upgrade() else { return false };
+            if Arc::strong_count(&lock.samples) > 1 {
+                lock.last_used = at;
+            }
             if let Some(record) = server.entries().get(name.as_bytes()).cloned() {
                 let queue = server.entries().get(lock.queue_key.as_bytes());
                 let first_waiter = queue.and_then(Entry::first_member).and_then(parse_owner);
-                samples.lock().push(Sample { at, first_waiter, clock, record });
+                lock.samples.lock().push(Sample { at, first_waiter, clock, record });
             }
-            true
+            at <= lock.last_used + LINGER
         });
     }
 }

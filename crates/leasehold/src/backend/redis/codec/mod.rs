@@ -7,7 +7,6 @@ pub(super) mod cluster;
 pub(super) mod describe;
 pub(super) mod error;
 mod fields;
-pub(super) mod group;
 mod io_cause;
 pub(super) mod message;
 pub(super) mod reply;

@@ -93,7 +93,7 @@ impl Encoder {
     }
 
     /// Starts a call with all keys of one primitive.
-    pub(super) fn all_keys(&self, keys: &Keys) -> Args {
+    fn all_keys(&self, keys: &Keys) -> Args {
         let size = (keys.kind() != Kind::Lock).then(|| keys.size());
         let absent = self.is_cluster().then(|| keys.absent());
         let count = 4 + usize::from(size.is_some()) + usize::from(absent.is_some());
@@ -102,16 +102,12 @@ impl Encoder {
 
     /// `polls` tells the server that this client cannot receive pushes.
     pub(crate) fn acquire(&self, request: &Acquire<'_>, polls: bool) -> Args {
-        self.acquire_terms(self.all_keys(request.keys).arg(request.owner), request, polls)
-    }
-
-    /// Adds the arguments of an acquisition that follow its owner.
-    pub(super) fn acquire_terms(&self, args: Args, request: &Acquire<'_>, polls: bool) -> Args {
         let (mode, ticket) = match request.mode {
             Mode::Try => ("try", 0),
             Mode::Wait(ticket) => ("wait", ticket.map_or(0, |ticket| ticket.0)),
         };
-        let args = args.arg(request.lease).arg(&*self.fence_ttl).arg(request.holder_info);
+        let args = self.all_keys(request.keys).arg(request.owner).arg(request.lease).arg(&*self.fence_ttl);
+        let args = args.arg(request.holder_info);
         // Only the slow path reads these. They form one argument, because each argument costs the server time.
         let args = args.arg(request.claim_lease).word(mode).word(ticket).word(request.max_recheck_delay);
         let args =
@@ -143,17 +139,13 @@ impl Encoder {
                 self.all_keys(request.keys).arg(target)
             }
         };
+        let args = args.arg(&*self.fence_ttl);
         if request.keys.kind() == Kind::Lock && request.is_plain() && !self.redisson {
-            return args.arg(&*self.fence_ttl);
+            return args;
         }
-        self.release_terms(args, request, run_id)
-    }
-
-    /// Adds all the arguments of a release that follow its owner.
-    pub(super) fn release_terms(&self, args: Args, request: &Release<'_>, run_id: Option<RunId>) -> Args {
         // Zero means no tombstone.
         let tombstone = request.tombstone.map_or(0, |ttl| millis(ttl).max(1));
-        let args = args.arg(&*self.fence_ttl).arg(self.client).arg(tombstone);
+        let args = args.arg(self.client).arg(tombstone);
         let args = match request.target {
             Target::Own(_) => args.args(["own", "", ""]),
             Target::Waiter(_) => args.args(["waiter", "", ""]),
@@ -163,11 +155,10 @@ impl Encoder {
             Target::Foreign { fingerprint, .. } => args.args(["foreign", fingerprint, ""]),
         };
         let last = match request.keys.kind() {
-            Kind::Lock if self.redisson => "redisson",
-            Kind::Lock => "",
-            kind => kind.letter(),
+            Kind::Lock => self.redisson.then_some("redisson"),
+            kind => Some(kind.letter()),
         };
-        args.arg(request.min_hold).arg(last)
+        args.arg(request.min_hold).args(last)
     }
 
     /// The acquisitions must come before the releases in `ops`, and all owners must belong to this client. Either all

@@ -47,6 +47,8 @@ pub(crate) struct Links {
     round_trip: AtomicU64,
     /// How long the latest reply took, in microseconds. Unlike `round_trip`, it rises as soon as the link becomes slow.
     latest_delay: AtomicU64,
+    /// When the latest request that has been answered was sent, in microseconds.
+    answered_at: AtomicU64,
     /// Notified at every sign that the server may have been replaced.
     trouble: Arc<Notify>,
     clock: Clock,
@@ -80,6 +82,7 @@ impl Links {
             changed: Notify::new(),
             round_trip: AtomicU64::new(0),
             latest_delay: AtomicU64::new(0),
+            answered_at: AtomicU64::new(0),
             trouble,
         }
     }
@@ -155,6 +158,10 @@ impl Links {
         Duration::from_micros(self.round_trip.load(Ordering::Relaxed))
     }
 
+    pub(crate) fn answered_at(&self) -> Moment {
+        Moment::from_micros(self.answered_at.load(Ordering::Relaxed))
+    }
+
     /// Returns the time of the latest reply on either connection, plus the time that it took.
     pub(crate) fn next_reply_due(&self) -> Option<Moment> {
         let state = self.state.lock();
@@ -221,6 +228,7 @@ impl Links {
         let delay = micros(now.since(sent));
         self.round_trip.fetch_min(delay, Ordering::Relaxed);
         self.latest_delay.store(delay, Ordering::Relaxed);
+        self.answered_at.fetch_max(sent.as_micros(), Ordering::Relaxed);
         if session.note_reply(now) {
             self.changed.notify_waiters();
         }

@@ -40,7 +40,7 @@ pub(crate) struct RedisNode {
 
 impl RedisNode {
     /// Calls a script over the link of the current task.
-    pub(super) async fn call(
+    async fn call(
         &self,
         script: &Script,
         timeout: impl Into<Timeout>,
@@ -131,18 +131,12 @@ impl RedisNode {
     }
 
     /// Returns `true` if the waiters of this lock cannot receive pushes.
-    pub(super) fn polls(&self, keys: &Keys) -> bool {
+    fn polls(&self, keys: &Keys) -> bool {
         self.state.push.status().polls() || (self.is_cluster() && !self.state.encoder.has_shard_channel(keys))
     }
 
     /// If `reply` has queued a waiter, makes sure that the client hears of its grant, or of another library's release.
-    pub(super) fn keep_waiter_informed(
-        &self,
-        keys: &Keys,
-        reply: &AcquireReply,
-        is_unsubscribed: bool,
-        sent: Instant,
-    ) {
+    fn keep_waiter_informed(&self, keys: &Keys, reply: &AcquireReply, is_unsubscribed: bool, sent: Instant) {
         let AcquireReply::Queued { subscribers, contention, .. } = reply else { return };
         if !is_unsubscribed {
             self.note_queued(keys, *subscribers, sent);
@@ -389,6 +383,7 @@ impl Backend for RedisNode {
             // only the claim waits for the replicas.
             run_id: links.run_id().filter(|_| is_standalone && config.ack.is_none()),
             round_trip: config.ack.map_or(Duration::ZERO, |_| *ack_delay.lock()).max(links.round_trip()),
+            answered_at: links.answered_at(),
             can_mix_hash_tags: is_standalone,
         }
     }

@@ -18,7 +18,6 @@ mod batch;
 pub(super) mod batch_queue;
 pub(super) mod connector;
 pub(super) mod extend;
-mod group;
 mod hash_filter;
 mod hazards;
 mod inspect;

@@ -13,8 +13,8 @@ use super::redirect::{Migration, classify, route};
 use super::scan;
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, BackendErrorKind, Call,
-    Change, ChangeReply, Claim, ExtendedOps, GroupOps, Observation, Observe, Ownership, Proclaim, Push,
-    RaiseToken, Redirect, Release, ReleaseReply, Renew, Reply, Result, ShardStatus, ShareState, Timeout,
+    Change, ChangeReply, Claim, ExtendedOps, Observation, Observe, Ownership, Proclaim, Push, RaiseToken,
+    Redirect, Release, ReleaseReply, Renew, Reply, Result, ShardStatus, ShareState, Timeout,
 };
 use crate::backend::api::{
     Admit, Capabilities, Describe, Key, Page, Position, Priority, RequestStop, ScanStep, SlotReply,
@@ -301,10 +301,6 @@ impl Backend for Router {
         Some(self)
     }
 
-    fn group_ops(&self, keys: &Keys) -> Option<&dyn GroupOps> {
-        matches!(keys.kind(), Kind::Lock | Kind::RwLock | Kind::Semaphore).then_some(self)
-    }
-
     fn address(&self) -> &str {
         &self.address
     }
@@ -324,40 +320,6 @@ impl Backend for Router {
 async fn finish(call: Option<Call<'_, ()>>) -> Result<()> {
     let Some(call) = call else { return Ok(()) };
     call.await
-}
-
-#[async_trait]
-impl GroupOps for Router {
-    async fn acquire_group(
-        &self,
-        requests: &[Acquire<'_>],
-        timeout: Duration,
-    ) -> Vec<Result<Reply<AcquireReply>>> {
-        let Some(&Acquire { keys, .. }) = requests.first() else { return Vec::new() };
-        let _report = ReportWrite(self, keys);
-        let replies =
-            self.call(keys, timeout, |node| async move { node.acquire_group(requests, timeout).await });
-        let replies = replies.await.unwrap_or_else(|error| vec![Err(error); requests.len()]);
-        if !self.requires_ack() {
-            return replies;
-        }
-        let acknowledged = replies.into_iter().zip(requests).map(|(reply, request)| async move {
-            self.acknowledge_acquisition(reply?, request, timeout).await
-        });
-        join_all(acknowledged).await
-    }
-
-    async fn release_group(
-        &self,
-        requests: &[Release<'_>],
-        timeout: Duration,
-    ) -> Vec<Result<Reply<ReleaseReply>>> {
-        let Some(&Release { keys, .. }) = requests.first() else { return Vec::new() };
-        let _report = ReportWrite(self, keys);
-        let replies =
-            self.call(keys, timeout, |node| async move { node.release_group(requests, timeout).await });
-        replies.await.unwrap_or_else(|error| vec![Err(error); requests.len()])
-    }
 }
 
 #[async_trait]

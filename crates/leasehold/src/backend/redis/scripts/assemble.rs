@@ -17,13 +17,10 @@ use std::collections::BTreeMap;
 
 use leasehold_fencing::lua::{ISSUE, RAISE};
 
-const LIBRARY: [&str; 31] = [
+const LIBRARY: [&str; 28] = [
     include_str!("lib/base.lua"),
     include_str!("lib/bounded.lua"),
     include_str!("lib/fingerprint.lua"),
-    include_str!("lib/group.lua"),
-    include_str!("lib/group_join.lua"),
-    include_str!("lib/group_leave.lua"),
     include_str!("lib/hand_over.lua"),
     include_str!("lib/job.lua"),
     include_str!("lib/job_failure.lua"),

@@ -37,8 +37,6 @@ pub(super) struct HoldScripts {
     pub(super) release: LazyLock<Script>,
     pub(super) raise: LazyLock<Script>,
     pub(super) batch: LazyLock<Script>,
-    pub(super) join_group: LazyLock<Script>,
-    pub(super) leave_group: LazyLock<Script>,
 }
 
 pub(super) struct Scripts {
@@ -93,8 +91,6 @@ pub(super) static SCRIPTS: Scripts = Scripts {
         release: script!("pass", "lock/release.lua"),
         raise: script!("raise", "lock/raise.lua"),
         batch: script!("gather", "lock/batch.lua"),
-        join_group: script!("join_group", "lock/join_group.lua"),
-        leave_group: script!("leave_group", "lock/leave_group.lua"),
     },
     shared: HoldScripts {
         acquire: script!("take", "shared/acquire.lua"),
@@ -103,8 +99,6 @@ pub(super) static SCRIPTS: Scripts = Scripts {
         release: script!("pass", "shared/release.lua"),
         raise: script!("raise", "shared/raise.lua"),
         batch: script!("gather", "shared/batch.lua"),
-        join_group: script!("join_group", "shared/join_group.lua"),
-        leave_group: script!("leave_group", "shared/leave_group.lua"),
     },
     acquire_all: script!("take_all", "lock/acquire_all.lua"),
     vote: script!("vote", "quorum/vote.lua"),

@@ -6,7 +6,6 @@ mod adopt;
 mod batch;
 mod connections;
 mod fast_path;
-mod groups;
 mod hand_over;
 mod invalid_counter;
 #[cfg(all(feature = "memory", feature = "schedule"))]
@@ -63,7 +62,15 @@ impl Client {
     }
 
     async fn connect(url: String, prefix: &str, config: NodeConfig) -> Result<Self, BackendError> {
-        let id = Uuid::new_v4();
+        Self::connect_as(Uuid::new_v4(), url, prefix, config).await
+    }
+
+    async fn connect_as(
+        id: Uuid,
+        url: String,
+        prefix: &str,
+        config: NodeConfig,
+    ) -> Result<Self, BackendError> {
         let endpoint = Endpoint::from_url(&url).unwrap();
         let pushes = PushHandler::default();
         let (sender, received) = unbounded_channel();

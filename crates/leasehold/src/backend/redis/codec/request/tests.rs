@@ -52,5 +52,5 @@ fn plain_release_omits_the_optional_arguments() {
     let expected = format!("4|a|{{a}}:fence|{{a}}:queue|{{a}}:waiters|{owner}|7");
     assert_eq!(joined(encoder.release(&plain, None)), expected);
     let with_tombstone = Release { tombstone: Some(Duration::ZERO), ..plain };
-    assert_eq!(joined(encoder.release(&with_tombstone, None)), format!("{expected}|{CLIENT}|1|own|||0|"));
+    assert_eq!(joined(encoder.release(&with_tombstone, None)), format!("{expected}|{CLIENT}|1|own|||0"));
 }

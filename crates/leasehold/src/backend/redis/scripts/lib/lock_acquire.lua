@@ -61,7 +61,7 @@ local function blocked_reply(tag, ctx, lock, ...)
 end
 
 -- Queues the caller unless it only tries the lock, and hands a free lock over. `stored` and `min_ticket` are as for
--- enqueue. Returns the results of acquire_lock.
+-- enqueue. Returns the reply.
 local function queue_for_lock(ctx, request, lock, stored, min_ticket)
   local free = lock.remaining == -2
   local full, gone
@@ -75,7 +75,7 @@ local function queue_for_lock(ctx, request, lock, stored, min_ticket)
     full, gone = queue_is_full(ctx, request, stored.ticket)
   end
   if full then
-    return blocked_reply('full', ctx, lock), true
+    return blocked_reply('full', ctx, lock)
   end
   local ticket = enqueue(ctx, request, stored, free, gone, min_ticket)
 
@@ -106,11 +106,11 @@ local function queue_for_lock(ctx, request, lock, stored, min_ticket)
     reply = reply or blocked_reply('queued', ctx, lock, ticket, queue_status(ctx, request, stored))
   end
   publish(result.channel, result.message)
-  return reply or blocked_reply('busy', ctx, lock), lock.remaining ~= -2
+  return reply or blocked_reply('busy', ctx, lock)
 end
 
 -- Runs one request. `has_no_side_keys` is true if the queue and the waiters hash are known to be absent. Returns the
--- reply, and whether the caller is blocked by something that also blocks the requests after it.
+-- reply.
 local function acquire_lock(keys, args, now, stamp, has_no_side_keys)
   local request = parse_acquire(args)
   local ctx = new_context(keys, 'x', request.client, args[3], now, stamp)
@@ -133,7 +133,7 @@ local function acquire_lock(keys, args, now, stamp, has_no_side_keys)
   if not (free or request.waits) then
     --@include require_writable
     require_writable(ctx.name)
-    return blocked_reply('busy', ctx, lock), true
+    return blocked_reply('busy', ctx, lock)
   end
 
   -- A new ticket must be above those that have passed, even if the server's clock has been stepped back.
@@ -152,7 +152,7 @@ local function acquire_lock(keys, args, now, stamp, has_no_side_keys)
     --@include append_waiter own_subscribers
     local rank = append_waiter(ctx, request, lock.remaining, has_no_side_keys)
     if rank then
-      return blocked_reply('queued', ctx, lock, stamp, rank, 0, own_subscribers(request)), true
+      return blocked_reply('queued', ctx, lock, stamp, rank, 0, own_subscribers(request))
     end
   end
 

@@ -79,7 +79,7 @@ local function admit(ctx, request, record, grants)
 end
 
 -- Returns the reply for a caller that the hand-over `outcome` has not served. `refusal` is its tag if the caller does
--- not wait. The second result is that of acquire_share.
+-- not wait.
 local function unserved_reply(ctx, request, record, stored, outcome, holds, grants, ticket, refusal)
   local share, capacity = tonumber(request.share), effective_capacity(ctx, record, request.capacity)
   local fits = has_room(ctx, record, share, capacity)
@@ -101,12 +101,11 @@ local function unserved_reply(ctx, request, record, stored, outcome, holds, gran
   elseif not outcome.failure then
     require_writable(ctx.name)
   end
-  -- A waiter that needs more than the size does not block the others.
-  return outcome.failure or reply, not is_incomplete and share <= capacity
+  return outcome.failure or reply
 end
 
 -- Queues the caller unless it only tries, and serves the waiters that fit. `queued` is the length of the queue, and
--- `has_share` says whether the caller's share is free. Returns the results of acquire_share.
+-- `has_share` says whether the caller's share is free. Returns the reply.
 local function queue_for_share(ctx, request, record, stored, queued, has_share, grants)
   local share, capacity = tonumber(request.share), effective_capacity(ctx, record, request.capacity)
   local will_serve = record.used == 0 and queued > 0
@@ -119,7 +118,7 @@ local function queue_for_share(ctx, request, record, stored, queued, has_share, 
     request.waits = false
   elseif full then
     local holds = holds_if_few(ctx, record, false)
-    return {'full', ctx.now, 0, grants, describe_blocker(ctx, record, holds, request.check_max)}, true
+    return {'full', ctx.now, 0, grants, describe_blocker(ctx, record, holds, request.check_max)}
   end
   -- A new ticket is never older than the latch, even if the server's clock has been stepped back.
   local ticket = enqueue(ctx, request, stored, will_serve, gone, record.born)
@@ -138,14 +137,12 @@ local function queue_for_share(ctx, request, record, stored, queued, has_share, 
       return {'held', ctx.now, outcome.more and 1 or 0, grants, waiter.token or 0, waiter.ttl, 1}
     end
   end
-  local reply, blocks_others =
-    unserved_reply(ctx, request, record, stored, outcome, holds, grants, ticket, full and 'full' or 'busy')
+  local reply = unserved_reply(ctx, request, record, stored, outcome, holds, grants, ticket, full and 'full' or 'busy')
   publish_grants(ctx, outcome)
-  return reply, blocks_others
+  return reply
 end
 
--- Runs one request. Returns the reply, and whether the caller is blocked by something that also blocks the requests
--- after it.
+-- Runs one request, and returns the reply.
 local function acquire_share(keys, args, now, stamp)
   local request = parse_acquire(args)
   request.queued_at = args[9] == 'queued' and tonumber(args[10])

@@ -43,4 +43,4 @@ if uncontended and not until_free and try_clock_token(fence, fence_ttl, now, sta
 end
 
 --@include acquire_lock
-return (acquire_lock(KEYS, ARGV, now, stamp, existing_keys == 1))
+return acquire_lock(KEYS, ARGV, now, stamp, existing_keys == 1)

@@ -34,4 +34,4 @@ if (kind == 's' or kind == 'r') and fence_ttl ~= '0' then
 end
 
 --@include acquire_share
-return (acquire_share(KEYS, ARGV, now, stamp))
+return acquire_share(KEYS, ARGV, now, stamp)

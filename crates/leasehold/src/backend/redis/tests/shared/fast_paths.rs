@@ -54,8 +54,8 @@ impl Run<'_> {
     async fn send(&mut self, step: Step, owner: OwnerId) -> String {
         let others =
             if self.path == Path::Batched { fillers(self.server, self.client).await } else { Vec::new() };
-        // The scripts for groups have no fast paths.
-        let is_general = self.path == Path::General;
+        // A release with a tombstone takes no fast path.
+        let tombstone = (self.path == Path::General).then_some(TIMEOUT);
         let Self { client, admin, keys, .. } = self;
         let request = async {
             let target = match step {
@@ -63,11 +63,7 @@ impl Run<'_> {
                     let mode = if waits { Mode::Wait(None) } else { Mode::Try };
                     let request =
                         Acquire { share: permits(count, CAPACITY), ..acquire_request(keys, owner, mode) };
-                    let reply = if is_general {
-                        client.server.acquire_group(&[request], TIMEOUT).await.unwrap().remove(0)
-                    } else {
-                        client.server.acquire(request, TIMEOUT).await
-                    };
+                    let reply = client.server.acquire(request, TIMEOUT).await;
                     return match reply.unwrap().body {
                         AcquireReply::Held { remaining, unclaimed, .. } => {
                             format!("held {remaining:?} {unclaimed}")
@@ -91,12 +87,8 @@ impl Run<'_> {
                     );
                 }
             };
-            let request = Release { keys, target, tombstone: None, min_hold: Duration::ZERO };
-            let reply = if is_general {
-                client.server.release_group(&[request], TIMEOUT).await.unwrap().remove(0)
-            } else {
-                client.server.release(request, TIMEOUT).await
-            };
+            let request = Release { keys, target, tombstone, min_hold: Duration::ZERO };
+            let reply = client.server.release(request, TIMEOUT).await;
             format!("{:?}", reply.unwrap().body)
         };
         join(join_all(others.iter().map(|filler| release(client, filler))), request).await.1
@@ -128,6 +120,9 @@ impl Run<'_> {
 async fn fast_paths_and_batches_do_what_the_general_path_does() {
     let server = TestServer::dedicated().await;
     let mut client = Client::new(&server).await;
+    // An acquisition with plain tokens takes no fast path.
+    let plain = NodeConfig { fence_ttl: Duration::ZERO, ..NodeConfig::default() };
+    let mut general = Client::connect_as(client.id, server.url(), server.prefix(), plain).await.unwrap();
     let mut runner = TestRunner::deterministic();
     let mut zscore_calls = [0; 3];
     for case in 0..60 {
@@ -138,8 +133,12 @@ async fn fast_paths_and_batches_do_what_the_general_path_does() {
         let mut outcomes = Vec::new();
         for (path, calls) in [Path::General, Path::Fast, Path::Batched].into_iter().zip(&mut zscore_calls) {
             let keys = keys(&server, &format!("{case}-{path:?}")).of_kind(kind);
-            let mut run =
-                Run { server: &server, client: &mut client, admin: server.admin().await, keys, path };
+            let client = if path == Path::General { &mut general } else { &mut client };
+            let mut run = Run { server: &server, client, admin: server.admin().await, keys, path };
+            if path == Path::General {
+                // Makes the plain tokens look like timestamps, which the comparison ignores.
+                admin_call(&mut run.admin, &["SET", &run.keys.fence().concat(), "1000000000000000"]).await;
+            }
             let earlier = stats(&mut run.admin).await;
             let mut requests = Vec::new();
             let mut outcome = Vec::new();

@@ -1,0 +1,210 @@
+//! Waits in the client for an overloaded lock, until a delegate has won it.
+//!
+//! The call sends no request of its own, so giving up costs the server nothing.
+
+use std::future::pending;
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+
+use super::acquisition::Acquisition;
+use super::busy::MAX_AGE_OF_BUSY;
+use super::queue::Progress;
+use super::time_limit::TimeLimit;
+use crate::base::{Arrival, Moment};
+use crate::engine::context::Context;
+use crate::engine::state::{Crowd, Message, Sighting, Spec, Win};
+use crate::lease::{GrantSource, GrantedLease};
+use crate::types::{Busy, Error, Phase, Remaining};
+
+pub(super) enum LocalWait {
+    /// The call has taken over a delegate, and must start its hold.
+    Won(Win),
+    /// The call has reached its time limit.
+    Busy(Busy),
+    /// The call must join the server's queue itself, because the crowd has ended or its offer has lapsed.
+    Dismissed,
+}
+
+pub(super) async fn wait(
+    acquisition: &mut Acquisition<'_>,
+    crowd: &Crowd,
+    progress: Option<&mut Progress<'_>>,
+) -> Result<LocalWait, Error> {
+    let Acquisition { context, spec, limit, limit_at, started, .. } = *acquisition;
+    acquisition.phase = Phase::Wait;
+    let mut place = match Place::take(context, crowd, spec, limit).await {
+        Ok(Some(place)) => place,
+        Ok(None) => return Ok(LocalWait::Dismissed),
+        Err(busy) => return Err(refuse(acquisition, busy)?),
+    };
+    acquisition.mark_blocked();
+    // Like a waiter that withdraws, the call accepts a grant until it knows that the lock is busy.
+    let busy_at_limit = async {
+        limit.run(report_holder(crowd, progress)).await;
+        until_busy_at(context, crowd, spec, started, limit_at).await
+    };
+    let message = tokio::select! {
+        biased;
+        message = &mut place.message => message,
+        busy = busy_at_limit => {
+            drop(place);
+            return confirm_busy(acquisition, crowd, busy).await.map(LocalWait::Busy);
+        }
+    };
+    match message {
+        Ok(Message::Offer { owner, taken }) => {
+            let Some((win, delegate)) = acquisition.take_over(owner) else { return Ok(LocalWait::Dismissed) };
+            let _ = taken.send(());
+            Ok(LocalWait::Won(if delegate.holder_info == spec.holder_info {
+                win
+            } else {
+                to_be_claimed(win)
+            }))
+        }
+        Ok(Message::QueueFull(busy)) => Err(refuse(acquisition, Busy { holder: None, ..busy })?),
+        Err(_) => Ok(LocalWait::Dismissed),
+    }
+}
+
+/// A call's place in its crowd. Dropping it removes the call.
+struct Place<'a> {
+    context: &'a Context,
+    crowd: &'a Crowd,
+    arrival: Arrival,
+    limit: TimeLimit,
+    message: oneshot::Receiver<Message>,
+}
+
+impl<'a> Place<'a> {
+    /// Adds a call to the crowd, unless that has ended. Fails if `max_waiters` refuses the call.
+    async fn take(
+        context: &'a Context,
+        crowd: &'a Crowd,
+        spec: &Arc<Spec>,
+        limit: TimeLimit,
+    ) -> Result<Option<Self>, Busy> {
+        let arrival = Arrival::at(context.now());
+        loop {
+            let news = crowd.news.notified();
+            {
+                let mut state = crowd.state();
+                if state.has_ended {
+                    return Ok(None);
+                } else if !state.is_full(context.now()) {
+                    let (sender, message) = oneshot::channel();
+                    state.calls.push(arrival, sender);
+                    state.spec = spec.clone();
+                    let needs_delegate = state.next_delegate_at() != Moment::NEVER;
+                    drop(state);
+                    if needs_delegate {
+                        crowd.wake_task.notify_one();
+                    }
+                    return Ok(Some(Self { context, crowd, arrival, limit, message }));
+                }
+            }
+            // A refusal is as true as any other `Busy`.
+            if let Some(busy) =
+                busy_at(context, crowd, spec, arrival.at, arrival.at).or_else(|| refusal(context, crowd))
+            {
+                return Err(busy);
+            }
+            crowd.ask_for_reply();
+            news.await;
+        }
+    }
+}
+
+impl Drop for Place<'_> {
+    fn drop(&mut self) {
+        let is_dropped = !self.limit.has_passed();
+        let sender = self.crowd.state().remove_call(self.arrival, is_dropped, self.context.now());
+        // This can wake a task, so the crowd is unlocked first.
+        drop(sender);
+    }
+}
+
+/// Calls the `on_wait` callback once, with what a delegate has seen. Never returns.
+async fn report_holder(crowd: &Crowd, progress: Option<&mut Progress<'_>>) {
+    if let Some(progress) = progress {
+        let sighting = loop {
+            let news = crowd.news.notified();
+            if let Some(sighting) = crowd.state().sighting.clone() {
+                break sighting;
+            }
+            news.await;
+        };
+        progress.report(&sighting.busy);
+    }
+    pending().await
+}
+
+/// Waits until the crowd knows that the lock was busy at `at`. The calls that need a reply for that share one.
+async fn until_busy_at(context: &Context, crowd: &Crowd, spec: &Spec, started: Moment, at: Moment) -> Busy {
+    loop {
+        let news = crowd.news.notified();
+        if let Some(busy) = busy_at(context, crowd, spec, started, at) {
+            return Busy { queue_full: false, ..busy };
+        }
+        crowd.ask_for_reply();
+        news.await;
+    }
+}
+
+/// Describes what blocked a call that has `started` at about `at`, if that is known.
+fn busy_at(context: &Context, crowd: &Crowd, spec: &Spec, started: Moment, at: Moment) -> Option<Busy> {
+    let is_recent = |sent: Moment| sent + MAX_AGE_OF_BUSY >= at;
+    let (Sighting { busy, at: seen_at }, blocked_until) = {
+        let state = crowd.state();
+        (state.sighting.clone()?, state.blocked_until)
+    };
+    if is_recent(seen_at) && seen_at >= started {
+        return Some(busy);
+    }
+    // An earlier reply still shows a busy lock if the server is answering, and no grant can have been lost. The holder
+    // may have changed.
+    let left = blocked_until.since(context.now());
+    let may_have_missed_grant =
+        || context.table().waiters.get(&spec.keys).is_some_and(|lock| lock.missed_push_since(seen_at));
+    let is_blocked = !left.is_zero()
+        && is_recent(context.backend.status(&spec.keys).answered_at)
+        && !may_have_missed_grant();
+    is_blocked.then_some(Busy { holder: None, remaining: Remaining::For(left), ..busy })
+}
+
+/// Returns the server's refusal of a delegate, while no other delegate may ask. Its holder may have left since.
+fn refusal(context: &Context, crowd: &Crowd) -> Option<Busy> {
+    let state = crowd.state();
+    let sighting = state.sighting.as_ref().filter(|_| state.is_paused(context.now()))?;
+    Some(Busy { holder: None, ..sighting.busy.clone() })
+}
+
+/// Returns `busy`, or an error if the required replicas are missing. A recent probe serves the whole crowd.
+async fn confirm_busy(acquisition: &mut Acquisition<'_>, crowd: &Crowd, busy: Busy) -> Result<Busy, Error> {
+    let is_confirmed =
+        crowd.state().acknowledged_at.is_some_and(|at| at + MAX_AGE_OF_BUSY >= acquisition.limit_at);
+    if !is_confirmed && acquisition.needs_confirmation() {
+        let sent = acquisition.context.now();
+        Box::pin(acquisition.probe_replicas()).await?;
+        crowd.state().acknowledged_at = Some(sent);
+    }
+    Ok(busy)
+}
+
+/// Returns the error for a call that `max_waiters` refuses. Fails if the client has been closed.
+fn refuse(acquisition: &Acquisition<'_>, busy: Busy) -> Result<Error, Error> {
+    let busy = Busy { queue_full: true, place: None, ..busy };
+    let sighting = Sighting { busy, at: acquisition.context.now() };
+    acquisition.with_pending(|pending| pending.sighting = Some(Box::new(sighting)))?;
+    Ok(acquisition.queue_full_error())
+}
+
+/// Makes a hold that has another call's label look like a grant, so that a claim stores the right label.
+fn to_be_claimed(win: Win) -> Win {
+    match win {
+        Win::Acquired { sent, token, remaining, .. } => {
+            Win::Granted(GrantedLease { token, remaining, source: GrantSource::Reply { sent } })
+        }
+        win => win,
+    }
+}

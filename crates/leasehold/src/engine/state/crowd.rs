@@ -1,0 +1,198 @@
+//! The calls that wait in the client for one overloaded lock, and what their delegates have learned about it.
+//!
+//! `ops/local_wait` is the calls' side, and `tasks/delegates` the delegates' side.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::{Notify, oneshot};
+
+use super::delegate_limit::DelegateLimit;
+use super::pending::{PendingAcquire, Sighting};
+use super::pressure::{LONG_QUEUE, Pressure, Unserved};
+use super::spec::Spec;
+use crate::base::{Arrival, LocalQueue, Moment};
+use crate::lease;
+use crate::types::{Busy, Remaining};
+
+/// What ends the wait of a call. If the sender is dropped instead, the crowd has ended.
+pub(crate) enum Message {
+    /// The call may continue as this owner, which has won. It confirms that through `taken`.
+    Offer { owner: u64, taken: oneshot::Sender<()> },
+    /// The server has refused the delegate because of `max_waiters`.
+    QueueFull(Busy),
+}
+
+pub(crate) type Calls = LocalQueue<oneshot::Sender<Message>>;
+
+pub(crate) struct Crowd {
+    /// The table's mutex may be held while this one is taken, but not the other way round.
+    state: Mutex<CrowdState>,
+    /// Tells the delegate task that a delegate or a reply may be needed.
+    pub(crate) wake_task: Notify,
+    /// Wakes the calls that wait for news of the lock.
+    pub(crate) news: Notify,
+}
+
+pub(crate) struct CrowdState {
+    /// The options of the latest call, which the next delegate uses.
+    pub(crate) spec: Arc<Spec>,
+    pub(crate) pressure: Pressure,
+    pub(crate) has_ended: bool,
+    pub(crate) calls: Calls,
+    /// How long the latest call that gave up here had waited, or a guess until one has.
+    pub(crate) patience: Duration,
+
+    /// The delegates that are in the server's queue or on their way to it.
+    delegates: u64,
+    limit: DelegateLimit,
+    /// The server has refused a delegate, so no other is sent before this time.
+    paused_until: Moment,
+    /// The length of the server's queue when a delegate last joined it.
+    queue_length: u64,
+
+    /// What the latest reply to a delegate has shown.
+    pub(crate) sighting: Option<Sighting>,
+    /// Until this time, the lock cannot become free without a grant to a delegate.
+    pub(crate) blocked_until: Moment,
+    /// A call is waiting for a newer sighting.
+    pub(crate) needs_reply: bool,
+    /// When the latest probe that the replicas have acknowledged was sent.
+    pub(crate) acknowledged_at: Option<Moment>,
+}
+
+impl Crowd {
+    pub(super) fn new(spec: Arc<Spec>, now: Moment) -> Self {
+        let state = CrowdState {
+            limit: DelegateLimit::new(spec.share),
+            spec,
+            pressure: Pressure::new(now),
+            has_ended: false,
+            calls: Calls::default(),
+            patience: Duration::from_secs(1),
+            delegates: 0,
+            paused_until: Moment::default(),
+            queue_length: 1,
+            sighting: None,
+            blocked_until: Moment::default(),
+            needs_reply: false,
+            acknowledged_at: None,
+        };
+        Self { state: Mutex::new(state), wake_task: Notify::new(), news: Notify::new() }
+    }
+
+    pub(crate) fn state(&self) -> MutexGuard<'_, CrowdState> {
+        self.state.lock()
+    }
+
+    /// Makes a delegate repeat its request. [`news`](Self::news) reports the reply.
+    pub(crate) fn ask_for_reply(&self) {
+        if !std::mem::replace(&mut self.state().needs_reply, true) {
+            self.wake_task.notify_one();
+        }
+    }
+}
+
+/// The calls' side.
+impl CrowdState {
+    /// Estimates how long the server's queue would be without delegates, if all clients had as many calls as this one.
+    fn demand(&self) -> u64 {
+        let clients = self.queue_length / self.delegates.max(1);
+        self.calls.len() as u64 * clients.max(1)
+    }
+
+    /// Returns `true` if the server has just refused a delegate.
+    pub(crate) fn is_paused(&self, now: Moment) -> bool {
+        now < self.paused_until
+    }
+
+    /// Returns `true` if `max_waiters` refuses a new call.
+    pub(crate) fn is_full(&self, now: Moment) -> bool {
+        match self.spec.max_waiters {
+            0 => false,
+            // The server decides about the first call, by accepting or refusing its delegate.
+            _ if self.calls.is_empty() => self.delegates == 0 && self.is_paused(now),
+            max_waiters => self.demand() >= max_waiters.into(),
+        }
+    }
+
+    /// Removes a call that has reached its time limit or was dropped, unless it has just got a message.
+    pub(crate) fn remove_call(
+        &mut self,
+        arrival: Arrival,
+        is_dropped: bool,
+        now: Moment,
+    ) -> Option<oneshot::Sender<Message>> {
+        let is_queue_long = self.demand() > LONG_QUEUE;
+        // A call at its time limit can still use a grant, so only a dropped one makes the queue serve the newest.
+        let call = if is_dropped { self.calls.give_up(arrival, now) } else { self.calls.remove(arrival) }?;
+        self.patience = now.since(arrival.at);
+        if is_queue_long {
+            self.pressure.note_unserved(Unserved::GaveUp, now);
+        }
+        Some(call)
+    }
+
+    pub(super) fn note_served(&mut self) {
+        self.pressure.note_served();
+        // The call, or its delegate, has left a place in the server's queue.
+        self.paused_until = Moment::default();
+    }
+}
+
+/// The delegates' side.
+impl CrowdState {
+    /// Returns when another delegate is needed, unless something changes until then.
+    pub(crate) fn next_delegate_at(&self) -> Moment {
+        if self.delegates < self.limit.get().min(self.calls.len() as u64) {
+            self.paused_until
+        } else {
+            Moment::NEVER
+        }
+    }
+
+    /// Counts a new delegate, and returns its options.
+    pub(crate) fn add_delegate(&mut self) -> Arc<Spec> {
+        self.delegates += 1;
+        self.spec.clone()
+    }
+
+    /// Records that a delegate has left the queue, with or without a hold.
+    pub(crate) fn remove_delegate(&mut self) {
+        self.delegates -= 1;
+        self.blocked_until = Moment::default();
+    }
+
+    pub(crate) fn note_turn(&mut self, found_room: bool, waited: Duration, round_trip: Duration) {
+        self.limit.note_turn(found_room, waited, round_trip);
+    }
+
+    /// Records that the server has refused a delegate. Returns the calls that are left without one.
+    pub(crate) fn note_refusal(&mut self, paused_until: Moment) -> Calls {
+        self.paused_until = paused_until;
+        if self.delegates == 0 { std::mem::take(&mut self.calls) } else { Calls::default() }
+    }
+
+    /// Records the result of a request of `delegate`. `has_joined` means that it was not queued before that request.
+    pub(crate) fn note_reply(&mut self, delegate: &PendingAcquire, has_joined: bool) {
+        self.blocked_until = Moment::default();
+        let Some(sighting) = delegate.sighting.as_deref().filter(|_| delegate.error.is_none()) else {
+            return;
+        };
+        let Sighting { busy, at } = sighting;
+        if let Some(place) = busy.place.filter(|_| has_joined) {
+            self.queue_length = place;
+        }
+        // Every release hands the lock over, so it becomes free only if a lease expires. That is the one in the reply or a
+        // later one, which lasts at least a claim time. Another library's release makes no hand-over.
+        if let Remaining::For(remaining) = busy.remaining
+            && delegate.is_queued()
+            && !busy.is_foreign()
+        {
+            self.blocked_until = *at + remaining.min(lease::claim_time(self.spec.lease));
+        }
+        self.sighting = Some(sighting.clone());
+        self.needs_reply = false;
+    }
+}

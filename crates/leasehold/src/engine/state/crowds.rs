@@ -1,0 +1,89 @@
+//! Finds the crowd that a call belongs to.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use super::crowd::Crowd;
+use super::pressure::Unserved;
+use super::spec::Spec;
+use crate::backend::api::Share;
+use crate::base::{Keys, Moment};
+use crate::lease::LeaseKind;
+
+/// The options that a delegate sends to the server, and that its calls must therefore share. The label is not among them,
+/// because a claim replaces it. A claim cannot remove it, though.
+#[derive(PartialEq, Eq, Hash)]
+struct Terms {
+    keys: Keys,
+    share: Share,
+    lease: Duration,
+    is_fixed: bool,
+    max_waiters: u32,
+    is_anonymous: bool,
+}
+
+impl Terms {
+    fn of(spec: &Spec) -> Self {
+        Self {
+            keys: spec.keys.clone(),
+            share: spec.share,
+            lease: spec.lease,
+            is_fixed: spec.lease_kind == LeaseKind::Fixed,
+            max_waiters: spec.max_waiters,
+            is_anonymous: spec.holder_info.is_empty(),
+        }
+    }
+}
+
+/// Has an entry from the first unserved call with some terms until their [pressure](super::pressure) has ended.
+#[derive(Default)]
+pub(crate) struct Crowds {
+    by_terms: Mutex<HashMap<Terms, Arc<Crowd>>>,
+    /// The entries that the delegate task has not seen yet.
+    new: Mutex<Vec<Arc<Crowd>>>,
+    added: Notify,
+}
+
+impl Crowds {
+    fn get(&self, spec: &Spec) -> Option<Arc<Crowd>> {
+        let by_terms = self.by_terms.lock();
+        // Every wait gets here, and most clients never have a crowd.
+        if by_terms.is_empty() { None } else { by_terms.get(&Terms::of(spec)).cloned() }
+    }
+
+    /// Returns the crowd in which a new call waits, if there is one.
+    pub(crate) fn find(&self, spec: &Spec) -> Option<Arc<Crowd>> {
+        self.get(spec).filter(|crowd| crowd.state().pressure.is_high())
+    }
+
+    pub(crate) fn note_served(&self, spec: &Spec) {
+        if let Some(crowd) = self.get(spec) {
+            crowd.state().note_served();
+        }
+    }
+
+    pub(crate) fn note_unserved(&self, spec: &Arc<Spec>, unserved: Unserved, now: Moment) {
+        let mut added = None;
+        let add = || Arc::clone(added.insert(Arc::new(Crowd::new(spec.clone(), now))));
+        let crowd = self.by_terms.lock().entry(Terms::of(spec)).or_insert_with(add).clone();
+        crowd.state().pressure.note_unserved(unserved, now);
+        if let Some(crowd) = added {
+            self.new.lock().push(crowd);
+            self.added.notify_one();
+        }
+    }
+
+    /// Waits for new entries. The caller must [`remove`](Self::remove) each when it has ended.
+    pub(crate) async fn take_new(&self) -> Vec<Arc<Crowd>> {
+        self.added.notified().await;
+        std::mem::take(&mut self.new.lock())
+    }
+
+    pub(crate) fn remove(&self, spec: &Spec) {
+        self.by_terms.lock().remove(&Terms::of(spec));
+    }
+}

@@ -1,0 +1,193 @@
+//! The delegate task, which waits in the server's queues for the calls of each crowd.
+//!
+//! A delegate is an ordinary waiter without a time limit. When it wins, it offers its owner to a call, and a new delegate
+//! joins the end of the queue. Clients therefore take turns. A caller could not do this work, because its future may be
+//! dropped or left unpolled.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::join;
+use futures_util::stream::FuturesUnordered;
+use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use tracing::debug;
+
+use super::recheck::recheck;
+use crate::base::panic;
+use crate::engine::context::Context;
+use crate::engine::ops::acquisition::Acquisition;
+use crate::engine::ops::queue::wait_for_turn;
+use crate::engine::state::{Crowd, Message, Spec, Win};
+use crate::lease;
+use crate::types::{Busy, ClientHolder, ErrorKind};
+
+/// The least time between two requests that only ask whether the lock is still busy, or its queue still full. It is half
+/// of the time for which a reply shows that.
+const ASKING_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Serves the crowds until `stop` is cancelled.
+pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
+    let mut crowds = FuturesUnordered::new();
+    loop {
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => return,
+            Some(_) = crowds.next() => {}
+            new = context.crowds.take_new() => {
+                let serve = |crowd| panic::contain_async("delegate", serve(Served { context, crowd }));
+                crowds.extend(new.into_iter().map(serve));
+            }
+        }
+    }
+}
+
+/// A crowd that ends when this is dropped. Its remaining calls then join the server's queue themselves.
+struct Served<'a> {
+    context: &'a Context,
+    crowd: Arc<Crowd>,
+}
+
+impl Drop for Served<'_> {
+    fn drop(&mut self) {
+        let (spec, calls) = {
+            let mut state = self.crowd.state();
+            state.has_ended = true;
+            (state.spec.clone(), std::mem::take(&mut state.calls))
+        };
+        self.context.crowds.remove(&spec);
+        // This wakes the calls, oldest first.
+        drop(calls);
+        self.crowd.news.notify_waiters();
+    }
+}
+
+/// Whether a crowd continues after one of its delegates has finished.
+#[derive(PartialEq, Eq)]
+enum Next {
+    Continue,
+    End,
+}
+
+/// Keeps the crowd's delegates in the queue, until its pressure has passed or the client closes.
+async fn serve(served: Served<'_>) {
+    let Served { context, ref crowd } = served;
+    let keys = crowd.state().spec.keys.clone();
+    let mut delegates = FuturesUnordered::new();
+    // Has at most one element.
+    let mut asking = FuturesUnordered::new();
+    loop {
+        let (wakeup, needs_reply) = {
+            let mut state = crowd.state();
+            let now = context.now();
+            if now >= state.pressure.ends_at() {
+                return;
+            }
+            while state.next_delegate_at() <= now {
+                delegates.push(delegate(context, crowd, state.add_delegate()));
+            }
+            (state.pressure.ends_at().min(state.next_delegate_at()), state.needs_reply)
+        };
+        // Without an idle delegate, one has a request in flight, whose reply serves as well.
+        if needs_reply
+            && asking.is_empty()
+            && let Some(owner) = context.table().idle_delegate(&keys, crowd)
+        {
+            asking.push(join(recheck(context, owner), sleep(ASKING_INTERVAL)));
+        }
+        tokio::select! {
+            biased;
+            () = context.closing.cancelled() => return,
+            Some(next) = delegates.next() => if next == Next::End { return },
+            Some(_) = asking.next() => {}
+            () = crowd.wake_task.notified() => {}
+            () = context.clock.sleep_until(wakeup) => {}
+        }
+    }
+}
+
+/// Waits for one turn, and gives it to a call. Returning releases whatever no call has taken.
+async fn delegate(context: &Context, crowd: &Arc<Crowd>, spec: Arc<Spec>) -> Next {
+    let Ok(mut delegate) = Acquisition::delegate(context, &spec, crowd) else { return Next::End };
+    let started = context.now();
+    let mut retry = 0;
+    let turn = tokio::select! {
+        biased;
+        turn = wait_for_turn(&mut delegate, None, &mut retry) => turn,
+        () = until_it_blocks_others(crowd, &spec) => Ok(None),
+    };
+    crowd.state().remove_delegate();
+    crowd.wake_task.notify_one();
+    crowd.news.notify_waiters();
+    match turn {
+        Ok(Some(win)) => {
+            let found_room = matches!(win, Win::Acquired { .. });
+            let round_trip = context.backend.status(&spec.keys).round_trip;
+            crowd.state().note_turn(found_room, context.now().since(started), round_trip);
+            let next = offer(context, crowd, &spec, delegate.owner.count).await;
+            // A free lock with no further calls is no longer overloaded.
+            if found_room && crowd.state().calls.is_empty() { Next::End } else { next }
+        }
+        Ok(None) => Next::Continue,
+        Err(error) => match delegate.busy().filter(|_| error.kind() == ErrorKind::QueueFull) {
+            Some(busy) => refuse_calls(context, crowd, &busy),
+            // Each call gets this permanent error from its own request.
+            None => Next::End,
+        },
+    }
+}
+
+/// Offers an owner that has won to the crowd's calls, until one takes it or none is left.
+async fn offer(context: &Context, crowd: &Crowd, spec: &Spec, owner: u64) -> Next {
+    loop {
+        let Some(call) = crowd.state().calls.pop(context.now()) else { return Next::Continue };
+        let (taken, answer) = oneshot::channel();
+        // If the call is dropped before it reads the offer, so is `taken`.
+        let _ = call.send(Message::Offer { owner, taken });
+        match timeout(lease::claim_time(spec.lease), answer).await {
+            Ok(Ok(())) => return Next::Continue,
+            Ok(Err(_)) => {}
+            // The call's runtime may be blocked. Further delegates would only block the lock again.
+            Err(_) => {
+                debug!(lock = spec.keys.name(), "a call has not taken its delegate's grant");
+                return Next::End;
+            }
+        }
+    }
+}
+
+/// Pauses the crowd's delegates because the server's queue is full, and refuses the calls that are left without one.
+fn refuse_calls(context: &Context, crowd: &Crowd, busy: &Busy) -> Next {
+    let now = context.now();
+    let pause = ASKING_INTERVAL + context.rng.below(ASKING_INTERVAL / 2);
+    let mut calls = crowd.state().note_refusal(now + pause);
+    while let Some(call) = calls.pop(now) {
+        let _ = call.send(Message::QueueFull(busy.clone()));
+    }
+    Next::Continue
+}
+
+/// Completes when the delegate of a large request must give way to the smaller ones behind it.
+///
+/// That is when it waits for a hold that outlasts the calls. Each call would have left the queue at its limit, but a
+/// delegate would block it until that hold ends.
+async fn until_it_blocks_others(crowd: &Crowd, spec: &Spec) {
+    if spec.share.count == 1 {
+        return pending().await;
+    }
+    loop {
+        let patience = crowd.state().patience.max(ASKING_INTERVAL);
+        sleep(patience).await;
+        let news = crowd.news.notified();
+        crowd.ask_for_reply();
+        news.await;
+        let state = crowd.state();
+        let holder = state.sighting.as_ref().and_then(|sighting| sighting.busy.holder()?.client());
+        if holder.and_then(ClientHolder::held_for).is_none_or(|age| age >= patience) {
+            return;
+        }
+    }
+}

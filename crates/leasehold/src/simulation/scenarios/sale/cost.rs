@@ -1,0 +1,88 @@
+//! What a sale costs the server, and how many holds it gives.
+
+use super::*;
+use crate::Ack;
+use crate::simulation::world::Host;
+
+/// Returns the commands and the holds in 300 ms of a sale, once its crowds have formed.
+fn measure(layout: Layout, clients: usize, sale: Sale) -> (usize, usize) {
+    let measured = Mutex::new((0, 0));
+    Scene::run(layout, async |scene| {
+        let mut peers = Vec::new();
+        for _ in 0..clients {
+            let builder = scene.deployment.builder();
+            // With acknowledgement, a refusal also needs a probe of the replicas.
+            let builder =
+                if layout == Layout::Sentinel { builder.acknowledge(Ack::replicas(1)) } else { builder };
+            peers.push(scene.peer("shop", builder).await);
+        }
+        let results = Arc::default();
+        sale.run(&peers, sale.limit * 3, &results).await;
+        let commands = count_commands(&scene, &peers);
+        let holds = sale.count_holds(&peers, ms(300), &results).await;
+        *measured.lock() = (commands.load(Relaxed), holds);
+        finish(&scene, &results).await;
+    });
+    measured.into_inner()
+}
+
+fn assert_cost_follows_the_holds(layout: Layout, clients: usize, sale: Sale) {
+    let (commands, holds) = measure(layout, clients, sale);
+    let (more_commands, more_holds) = measure(layout, clients, Sale { rate: sale.rate * 10, ..sale });
+    let case = format!(
+        "{sale:?} on {layout:?}: {commands} and {more_commands} commands, {holds} and {more_holds} holds"
+    );
+    println!("{case}");
+    assert!(more_commands * 10 <= commands * 12, "{case}");
+    // The measurement can begin or end in the middle of two holds.
+    assert!(more_holds + 2 >= holds && holds >= 17, "{case}");
+}
+
+#[test]
+fn ten_times_the_arrivals_at_fifty_clients_cause_hardly_more_commands() {
+    assert_cost_follows_the_holds(Layout::Standalone, 50, Sale { rate: 3_000, hold_time: ms(2), ..SALE });
+}
+
+#[test]
+fn the_commands_follow_the_holds_for_every_primitive_and_way_to_wait() {
+    let cases = [
+        (Layout::Standalone, Primitive::Lock, Wait::OwnOptions),
+        (Layout::Standalone, Primitive::Lock, Wait::MaxWaiters(8)),
+        (Layout::Standalone, Primitive::Permits(1, 2), Wait::TimeLimit),
+        (Layout::Standalone, Primitive::Permits(1, 2), Wait::MaxWaiters(80)),
+        (Layout::Cluster, Primitive::Permits(1, 2), Wait::Timeout),
+        (Layout::Cluster, Primitive::Writer, Wait::TimeLimit),
+        (Layout::Sentinel, Primitive::Lock, Wait::TimeLimit),
+    ];
+    for (layout, primitive, wait) in test_size::sample(cases, 4) {
+        assert_cost_follows_the_holds(layout, 1, Sale { primitive, wait, rate: 1_300, ..SALE });
+    }
+}
+
+/// The oldest call is always about to be dropped, and could not finish its work.
+#[test]
+fn work_under_a_timeout_keeps_finishing() {
+    for (layout, at_least) in [(Layout::Standalone, 23), (Layout::Cluster, 20)] {
+        let (_, holds) = measure(layout, 4, Sale { wait: Wait::Timeout, ..SALE });
+        assert!(holds >= at_least, "{holds} holds on {layout:?}");
+    }
+}
+
+#[test]
+fn a_large_semaphore_stays_busy_for_a_near_and_for_a_distant_client() {
+    for distance in [ms(0), ms(10)] {
+        Scene::run(Layout::Standalone, async |scene| {
+            scene.world.network().distances.push((Host::Server(0), distance));
+            let peers = peers(&scene, 1).await;
+            let sale =
+                Sale { primitive: Primitive::Permits(1, 250), rate: 3_000, hold_time: ms(250), ..SALE };
+            let results = Arc::default();
+            sale.run(&peers, SECOND, &results).await;
+            // A permit is unused during the release and the claim.
+            let cycle = sale.hold_time + (distance * 2 + ms(2)) * 2;
+            let holds = sale.count_holds(&peers, cycle * 2, &results).await;
+            assert!(holds >= 450, "{holds} holds at a distance of {distance:?}");
+            finish(&scene, &results).await;
+        });
+    }
+}
