@@ -113,9 +113,7 @@ impl Lock {
     ///
     /// This method is cancel safe. Cancelling gives up the position in the queue.
     ///
-    /// A grant that crosses the cancellation passes, once, to this client's newest waiter for the same share, lease and
-    /// label. That is an exception to the order of arrival, which keeps an overloaded lock serving. With no such waiter,
-    /// or if the client closes, the grant is returned at once. If that fails, it expires within one lease.
+    /// A grant that crosses the cancellation is returned at once. If that fails, it expires within one lease.
     #[doc(alias("lock"))]
     #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name(), within = self.patience.max_wait().map(tracing::field::debug)))]
     pub async fn acquire(&self) -> Result<Guard, Error> {

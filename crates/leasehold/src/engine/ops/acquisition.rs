@@ -117,6 +117,11 @@ impl<'a> Acquisition<'a> {
         Ok(delegate)
     }
 
+    /// Admits the requests of this acquisition before those of new calls.
+    pub(crate) fn precede_new_calls(&mut self) {
+        self.entry.note_admitted();
+    }
+
     /// Sets the time limit. Callers do this directly after `new`, so that `limit` and `limit_at` start together.
     pub(super) fn limit_to(&mut self, within: Option<Duration>) {
         self.limit = TimeLimit::after(within);
@@ -181,7 +186,7 @@ impl<'a> Acquisition<'a> {
         let unused = table.remove(self.owner.count);
         drop((table, unused));
         self.owner = self.context.owner_id(delegate);
-        self.entry.note_admitted();
+        self.precede_new_calls();
         Some((win, spec))
     }
 

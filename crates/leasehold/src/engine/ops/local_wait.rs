@@ -28,12 +28,13 @@ pub(super) enum LocalWait {
 
 pub(super) async fn wait(
     acquisition: &mut Acquisition<'_>,
-    crowd: &Crowd,
+    crowd: Arc<Crowd>,
     progress: Option<&mut Progress<'_>>,
 ) -> Result<LocalWait, Error> {
+    let crowd = &*crowd;
     let Acquisition { context, spec, limit, limit_at, started, .. } = *acquisition;
     acquisition.phase = Phase::Wait;
-    let mut place = match Place::take(context, crowd, spec, limit).await {
+    let mut place = match Place::take(context, crowd, spec, started, limit).await {
         Ok(Some(place)) => place,
         Ok(None) => return Ok(LocalWait::Dismissed),
         Err(busy) => return Err(refuse(acquisition, busy)?),
@@ -82,9 +83,10 @@ impl<'a> Place<'a> {
         context: &'a Context,
         crowd: &'a Crowd,
         spec: &Arc<Spec>,
+        started: Moment,
         limit: TimeLimit,
     ) -> Result<Option<Self>, Busy> {
-        let arrival = Arrival::at(context.now());
+        let arrival = Arrival::at(started);
         loop {
             let news = crowd.news.notified();
             {
@@ -105,7 +107,7 @@ impl<'a> Place<'a> {
             }
             // A refusal is as true as any other `Busy`.
             if let Some(busy) =
-                busy_at(context, crowd, spec, arrival.at, arrival.at).or_else(|| refusal(context, crowd))
+                busy_at(context, crowd, spec, started, started).or_else(|| refusal(context, crowd))
             {
                 return Err(busy);
             }

@@ -21,7 +21,8 @@ use crate::types::{Busy, ClientHolder, Error, ErrorKind, Holder, Phase};
 /// A callback that reports who holds the lock while the caller waits.
 pub(crate) type OnWait = dyn Fn(&Busy) + Send + Sync;
 
-/// Joins the queue and sleeps until it is the owner's turn. Returns how the owner has won, or `None` at the time limit.
+/// Joins the queue and sleeps until it is the owner's turn. Returns how the owner has won, or `None` at the time limit
+/// and if it was recalled.
 ///
 /// `retry` counts the call's backoffs. The caller keeps it, so that the delay still grows if it has to queue again.
 pub(crate) async fn wait_for_turn(
@@ -40,7 +41,7 @@ pub(crate) async fn wait_for_turn(
         }
         let recovery = match next_stage(acquisition, progress.as_deref_mut()).await? {
             Stage::Won(win) => return Ok(Some(win)),
-            Stage::Withdrawn => return Ok(None),
+            Stage::Withdrawn | Stage::Recalled => return Ok(None),
             // A failure or a refusal. The wait continues with a new request, unless `recover` returns an error.
             stage => Box::pin(recover(acquisition, stage, retry)),
         };

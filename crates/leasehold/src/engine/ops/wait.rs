@@ -11,7 +11,7 @@ use super::local_wait::{self, LocalWait};
 use super::queue::{OnWait, Progress, wait_for_turn};
 use super::try_acquire::try_now;
 use crate::engine::context::Context;
-use crate::engine::state::Spec;
+use crate::engine::state::{Spec, Stage};
 use crate::types::Error;
 
 /// Waits for the lock in queue order. Without a time limit (`within`), an unreachable server is retried indefinitely.
@@ -77,21 +77,25 @@ async fn wait_for_hold(
     acquisition: &mut Acquisition<'_>,
     mut progress: Option<&mut Progress<'_>>,
 ) -> Result<Option<Acquired>, Error> {
-    let mut win_of_delegate = None;
-    if let Some(crowd) = acquisition.context.crowds.find(acquisition.spec) {
-        match Box::pin(local_wait::wait(acquisition, &crowd, progress.as_deref_mut())).await? {
-            LocalWait::Won(win) => win_of_delegate = Some(win),
-            LocalWait::Busy(busy) => return Ok(Some(Acquired::Busy(busy))),
-            LocalWait::Dismissed => {}
-        }
-    }
+    let Acquisition { context, spec, .. } = *acquisition;
+    let mut crowd = context.crowds.find(spec);
     let mut retry = 0;
     loop {
-        let win = match win_of_delegate.take() {
-            None => wait_for_turn(acquisition, progress.as_deref_mut(), &mut retry).await?,
-            win => win,
+        let win = if let Some(crowd) = crowd.take() {
+            match Box::pin(local_wait::wait(acquisition, crowd, progress.as_deref_mut())).await? {
+                LocalWait::Won(win) => win,
+                LocalWait::Busy(busy) => return Ok(Some(Acquired::Busy(busy))),
+                LocalWait::Dismissed => continue,
+            }
+        } else if let Some(win) = wait_for_turn(acquisition, progress.as_deref_mut(), &mut retry).await? {
+            win
+        } else if matches!(acquisition.stage()?, Stage::Recalled) {
+            context.table().stop_waiting(acquisition.owner.count);
+            crowd = context.crowds.find(spec);
+            continue;
+        } else {
+            return Ok(None);
         };
-        let Some(win) = win else { return Ok(None) };
         // `Unconfirmed` means that only another request can show whether the owner holds the lock. `Unusable` means
         // that the hold must be released, because too little of its lease is left or the replicas did not acknowledge
         // it.
@@ -101,7 +105,7 @@ async fn wait_for_hold(
             Accepted::Unusable => {
                 acquisition.restart()?;
                 // Without a pause, the next request could overtake the old owner's release.
-                Box::pin(acquisition.context.back_off(retry)).await;
+                Box::pin(context.back_off(retry)).await;
                 retry += 1;
             }
         }

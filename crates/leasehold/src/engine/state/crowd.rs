@@ -152,10 +152,10 @@ impl CrowdState {
         }
     }
 
-    /// Counts a new delegate, and returns its options.
-    pub(crate) fn add_delegate(&mut self) -> Arc<Spec> {
+    /// Counts a new delegate. Returns its options, and whether it is the only one.
+    pub(crate) fn add_delegate(&mut self) -> (Arc<Spec>, bool) {
         self.delegates += 1;
-        self.spec.clone()
+        (self.spec.clone(), self.delegates == 1)
     }
 
     /// Records that a delegate has left the queue, with or without a hold.

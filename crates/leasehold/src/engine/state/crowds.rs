@@ -39,6 +39,10 @@ impl Terms {
     }
 }
 
+pub(super) fn have_same_terms(one: &Spec, other: &Spec) -> bool {
+    Terms::of(one) == Terms::of(other)
+}
+
 /// Has an entry from the first unserved call with some terms until their [pressure](super::pressure) has ended.
 #[derive(Default)]
 pub(crate) struct Crowds {

@@ -106,6 +106,8 @@ pub(crate) enum Stage {
     /// There is no result yet.
     Waiting,
     Won(Win),
+    /// The owner was still waiting for room in the window when its lock got a crowd. The call waits in that crowd instead.
+    Recalled,
     /// The time limit has passed, but a grant is still accepted until the server replies to the withdrawal.
     Withdrawing,
     /// The time limit has passed without a grant.

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::task::Waker;
 
 use super::crowd::Crowd;
+use super::crowds::have_same_terms;
 use super::holders::{HolderKey, Holders};
 use super::pending::{PendingAcquire, Purpose, ServerResidue, Stage};
 use super::record::Record;
@@ -156,11 +157,32 @@ impl Table {
     /// Returns a delegate of `crowd` that can repeat its request. The search starts at the end of the queue, because the
     /// calls from before the crowd are at its head.
     pub(crate) fn idle_delegate(&self, keys: &Keys, crowd: &Arc<Crowd>) -> Option<u64> {
-        self.waiters.get(keys)?.waiting().rev().find(|owner| {
+        let with_ticket = self.waiters.get(keys)?.waiting.range(..position(None, 0));
+        with_ticket.rev().map(|(_, owner)| *owner).find(|owner| {
             let Some(OwnerState::Pending(pending)) = self.get(*owner) else { return false };
             let is_of_crowd = pending.crowd.as_ref().is_some_and(|own| Arc::ptr_eq(own, crowd));
             is_of_crowd && pending.is_queued() && pending.is_idle()
         })
+    }
+
+    /// Recalls the waiters that have sent nothing, and have the terms of `spec`. Returns the wakers of their callers.
+    pub(crate) fn recall(&mut self, spec: &Spec) -> Vec<Waker> {
+        let Some(lock) = self.waiters.get(&spec.keys) else { return Vec::new() };
+        let without_ticket: Vec<u64> =
+            lock.waiting.range(position(None, 0)..).map(|(_, owner)| *owner).collect();
+        let mut wakers = Vec::new();
+        for owner in without_ticket {
+            let Some(pending) = self.pending(owner) else { continue };
+            if pending.is_new()
+                && pending.is_idle()
+                && pending.crowd.is_none()
+                && have_same_terms(&pending.spec, spec)
+            {
+                wakers.extend(pending.waker.take());
+                self.set_stage(owner, Stage::Recalled);
+            }
+        }
+        wakers
     }
 
     /// Registers a pending owner as a waiter for its lock. A second call changes nothing.
@@ -171,7 +193,7 @@ impl Table {
         self.update_pending(owner, PendingAcquire::become_waiter);
     }
 
-    /// Turns a waiter that has withdrawn into a call that tries the lock. It gets no further grants or rechecks.
+    /// Takes a waiter that has withdrawn or was recalled out of the lock's waiters. It gets no further grants or rechecks.
     pub(crate) fn stop_waiting(&mut self, owner: u64) {
         if self.pending(owner).is_some()
             && let Some(OwnerState::Pending(pending)) = self.remove(owner)

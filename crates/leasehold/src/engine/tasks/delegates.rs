@@ -6,6 +6,7 @@
 
 use std::future::pending;
 use std::sync::Arc;
+use std::task::Waker;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -75,7 +76,8 @@ enum Next {
 /// Keeps the crowd's delegates in the queue, until its pressure has passed or the client closes.
 async fn serve(served: Served<'_>) {
     let Served { context, ref crowd } = served;
-    let keys = crowd.state().spec.keys.clone();
+    let spec = crowd.state().spec.clone();
+    let mut has_recalled = false;
     let mut delegates = FuturesUnordered::new();
     // Has at most one element.
     let mut asking = FuturesUnordered::new();
@@ -87,14 +89,20 @@ async fn serve(served: Served<'_>) {
                 return;
             }
             while state.next_delegate_at() <= now {
-                delegates.push(delegate(context, crowd, state.add_delegate()));
+                let (spec, is_only) = state.add_delegate();
+                delegates.push(delegate(context, crowd, spec, is_only));
             }
             (state.pressure.ends_at().min(state.next_delegate_at()), state.needs_reply)
         };
+        // The calls that are still waiting for the window would keep the server busy, only to be refused.
+        if !delegates.is_empty() && !std::mem::replace(&mut has_recalled, true) {
+            let wakers = context.table().recall(&spec);
+            wakers.into_iter().for_each(Waker::wake);
+        }
         // Without an idle delegate, one has a request in flight, whose reply serves as well.
         if needs_reply
             && asking.is_empty()
-            && let Some(owner) = context.table().idle_delegate(&keys, crowd)
+            && let Some(owner) = context.table().idle_delegate(&spec.keys, crowd)
         {
             asking.push(join(recheck(context, owner), sleep(ASKING_INTERVAL)));
         }
@@ -110,8 +118,12 @@ async fn serve(served: Served<'_>) {
 }
 
 /// Waits for one turn, and gives it to a call. Returning releases whatever no call has taken.
-async fn delegate(context: &Context, crowd: &Arc<Crowd>, spec: Arc<Spec>) -> Next {
+async fn delegate(context: &Context, crowd: &Arc<Crowd>, spec: Arc<Spec>, is_only: bool) -> Next {
     let Ok(mut delegate) = Acquisition::delegate(context, &spec, crowd) else { return Next::End };
+    if is_only {
+        // All calls of the crowd depend on this request. Further delegates take turns with the client's other names.
+        delegate.precede_new_calls();
+    }
     let started = context.now();
     let mut retry = 0;
     let turn = tokio::select! {

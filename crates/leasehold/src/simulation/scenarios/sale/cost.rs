@@ -86,3 +86,20 @@ fn a_large_semaphore_stays_busy_for_a_near_and_for_a_distant_client() {
         });
     }
 }
+
+#[test]
+fn calls_that_wait_for_a_slow_server_move_to_the_crowd() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let peers = peers(&scene, 1).await;
+        let results = Arc::default();
+        // Opens the push connection.
+        SALE.run(&peers, ms(5), &results).await;
+        sleep(SECOND).await;
+        scene.world.network().machines[0].request_cost = ms(1);
+        let sale = Sale { rate: 3_000, limit: ms(500), ..SALE };
+        sale.run(&peers, ms(1_500), &results).await;
+        let commands = count_commands(&scene, &peers);
+        let holds = sale.count_holds(&peers, ms(300), &results).await;
+        assert!(holds >= 20 && commands.load(Relaxed) <= 60, "{holds} holds and {commands:?} commands");
+    });
+}
