@@ -65,6 +65,11 @@ impl<T> LocalQueue<T> {
         self.calls.len()
     }
 
+    /// Returns when the oldest call has arrived.
+    pub(crate) fn oldest(&self) -> Option<Moment> {
+        self.calls.first_key_value().map(|(arrival, _)| arrival.at)
+    }
+
     pub(crate) fn push(&mut self, arrival: Arrival, call: T) {
         if self.calls.is_empty() {
             self.gave_up = None;
@@ -86,7 +91,7 @@ impl<T> LocalQueue<T> {
 
     /// Removes and returns the call that is served next.
     pub(crate) fn pop(&mut self, now: Moment) -> Option<T> {
-        let oldest = self.calls.first_key_value()?.0.at;
+        let oldest = self.oldest()?;
         let oldest_will_give_up = self.gave_up.is_some_and(|gave_up| gave_up.predicts(oldest, now));
         let next = if oldest_will_give_up { self.calls.pop_last() } else { self.calls.pop_first() };
         next.map(|(_, call)| call)

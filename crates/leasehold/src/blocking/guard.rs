@@ -61,7 +61,7 @@ macro_rules! guard {
             }
 
             fn execute<T>(&self, executing: Executing, work: impl FnOnce() -> T) -> T {
-                let work = || self.0.span().in_scope(work);
+                let work = || self.0.semaphores_of_work().sync_scope(|| self.0.span().in_scope(work));
                 let scope = self.0.scope_of_work();
                 // Entering a scope panics in the destructor of a thread-local value, so an empty one is skipped.
                 let output = if scope.is_empty() { work() } else { SCOPE.sync_scope(scope, work) };

@@ -31,6 +31,7 @@ pub(crate) use ops::health::health;
 pub(crate) use ops::inspect::{evict, evict_hold, inspect, inspect_shared, request_stop};
 pub(crate) use ops::listing::{describe, scan, servers};
 pub(crate) use ops::multi::{start_terms, try_acquire_all};
+pub(crate) use ops::nested_permit::HeldSemaphores;
 pub(crate) use ops::pass::pass;
 pub(crate) use ops::queue::OnWait;
 pub(crate) use ops::release::{release, release_in_background};

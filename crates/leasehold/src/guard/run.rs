@@ -12,7 +12,7 @@ use super::single::Guard;
 use super::spawn::{spawn, while_scope_is_held};
 use super::work::{Executing, while_held};
 use crate::base::LostReason;
-use crate::engine::{self, IfAbandoned, WorkKind};
+use crate::engine::{self, HeldSemaphores, IfAbandoned, WorkKind};
 use crate::types::{Done, Error};
 
 impl Held {
@@ -124,7 +124,8 @@ impl Guard {
         work: impl FnOnce() -> W,
     ) -> Result<W::Output, LostReason> {
         let executing = self.begin_work(if_abandoned);
-        let work = SCOPE.scope(self.scope_of_work(), engine::as_work(async { work().await }));
+        let work = self.semaphores_of_work().scope(engine::as_work(async { work().await }));
+        let work = SCOPE.scope(self.scope_of_work(), work);
         // The work is dropped at the end of this statement, before it is recorded as finished.
         let result = while_held(pin!(work.instrument(self.span())), || self.state(), self.ended()).await;
         executing.finish();
@@ -137,6 +138,10 @@ impl Guard {
 
     pub(crate) fn scope_of_work(&self) -> Vec<Held> {
         scope_of_work(slice::from_ref(self))
+    }
+
+    pub(crate) fn semaphores_of_work(&self) -> HeldSemaphores {
+        HeldSemaphores::current().with(&self.record.keys)
     }
 }
 
@@ -171,7 +176,8 @@ impl AllGuard {
         work: impl FnOnce(AllHeld) -> W,
     ) -> Result<Done<W::Output>, Error> {
         let executing = self.begin_work(if_abandoned);
-        let work = SCOPE.scope(self.scope_of_work(), engine::as_work(async { work(self.held()).await }));
+        let work = self.semaphores_of_work().scope(engine::as_work(async { work(self.held()).await }));
+        let work = SCOPE.scope(self.scope_of_work(), work);
         let result = while_held(pin!(work.instrument(self.span())), || self.state(), self.ended()).await;
         if result.is_ok() {
             executing.finish();
@@ -191,6 +197,10 @@ impl AllGuard {
 
     pub(crate) fn scope_of_work(&self) -> Vec<Held> {
         scope_of_work(self.guards())
+    }
+
+    pub(crate) fn semaphores_of_work(&self) -> HeldSemaphores {
+        self.guards().iter().fold(HeldSemaphores::current(), |held, guard| held.with(&guard.record.keys))
     }
 }
 

@@ -9,6 +9,7 @@ use super::timers::{self, MIN_INTERVAL, RecheckPolicy};
 use super::{grant, passing};
 use crate::backend::api::{
     Acquire, AcquireReply, BackendError, BackendErrorKind, Call, LastContact, Mode, Reply, ShardStatus,
+    Ticket,
 };
 use crate::base::{Kind, Moment, OwnerId};
 use crate::engine::context::Context;
@@ -162,6 +163,7 @@ impl AcquireCall {
         if let Some(crowd) = crowd {
             crowd.news.notify_waiters();
         }
+        let rejoined = result.as_ref().ok().and_then(|reply| self.rejoined_ticket(&reply.body));
         if let Ok(reply) = result {
             // A reply also lists the grants to this client's other owners, and the ticket up to which waiters pass.
             grant::handle_reply_grants(context, keys, &reply, self.first_sent);
@@ -172,11 +174,23 @@ impl AcquireCall {
         // If the server has lost the queue, the client's other waiters must rejoin it. This comes after the grants,
         // because a waiter that has a grant does not need to rejoin. `start_requeue` leaves out `owner`, and returns
         // `false` if there is no other waiter or a requeue is already in progress.
-        if (queue_lost || was_uncertain)
-            && context.table().waiters.get_mut(keys).is_some_and(|lock| lock.start_requeue(owner))
-        {
+        let has_requests = if queue_lost || was_uncertain {
+            context.table().waiters.get_mut(keys).is_some_and(|lock| lock.start_requeue(owner))
+        } else {
+            rejoined.is_some_and(|ticket| context.table().probe_waiter_after(keys, ticket))
+        };
+        if has_requests {
             context.wake_recheck.notify_one();
         }
+    }
+
+    /// Returns the ticket of an owner that has asked again after it left the queue, as it does after a missed grant. A long
+    /// queue drops the client's other waiters in that case, which this reply cannot show.
+    fn rejoined_ticket(&self, reply: &AcquireReply) -> Option<Ticket> {
+        let Mode::Wait(ticket) = self.mode else { return None };
+        let has_rejoined =
+            matches!(reply, AcquireReply::Queued { requeued: true, .. } | AcquireReply::Held { .. });
+        ticket.filter(|_| has_rejoined && !self.was_queued)
     }
 
     /// Updates the owner's stage and ticket, and the lock's recheck timer, from a successful reply.

@@ -133,6 +133,15 @@ pub(crate) fn recheck_within(context: &Context, table: &mut Table, keys: &Keys, 
     }
 }
 
+/// Records that one of a lock's callers is running, and resumes the lock's rechecks if they were suspended.
+pub(crate) fn note_running_caller(context: &Context, table: &mut Table, keys: &Keys) {
+    if table.waiters.get_mut(keys).is_some_and(|lock| lock.callers.note_running())
+        && table.waiters.recheck_by(keys, context.now())
+    {
+        context.wake_recheck.notify_one();
+    }
+}
+
 /// Rechecks the awaited locks that match `filter`, one after another, because a message may have been missed.
 pub(crate) fn recheck_now(context: &Context, filter: impl Fn(&Keys) -> bool) {
     let now = context.now();

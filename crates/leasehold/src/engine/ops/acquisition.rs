@@ -253,6 +253,7 @@ impl<'a> Acquisition<'a> {
         if !std::mem::replace(&mut self.is_blocked, true) && !self.is_delegate {
             metrics::waiters_changed(&self.spec.class, 1);
             // One task often runs many calls of a semaphore, as with `join_all`, and they wait for each other.
+            // `nested_permit` warns of those that are nested.
             let Spec { keys, share, .. } = &**self.spec;
             let is_one_of_many = matches!(keys.kind(), Kind::Semaphore | Kind::NumberedPermits)
                 && share.count < share.capacity;

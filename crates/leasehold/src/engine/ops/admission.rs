@@ -14,7 +14,7 @@ use crate::engine::context::Context;
 use crate::engine::state::Spec;
 
 tokio::task_local! {
-    /// The state of the call of several steps, or of the work under a hold, that the task is running.
+    /// Set while the task runs a call that has several steps, or the work under a hold.
     static ENCLOSING: Cell<Enclosing>;
 }
 

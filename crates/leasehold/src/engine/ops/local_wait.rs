@@ -32,7 +32,7 @@ pub(super) async fn wait(
     progress: Option<&mut Progress<'_>>,
 ) -> Result<LocalWait, Error> {
     let crowd = &*crowd;
-    let Acquisition { context, spec, limit, limit_at, started, .. } = *acquisition;
+    let Acquisition { context, spec, limit, started, .. } = *acquisition;
     acquisition.phase = Phase::Wait;
     let mut place = match Place::take(context, crowd, spec, started, limit).await {
         Ok(Some(place)) => place,
@@ -43,7 +43,7 @@ pub(super) async fn wait(
     // Like a waiter that withdraws, the call accepts a grant until it knows that the lock is busy.
     let busy_at_limit = async {
         limit.run(report_holder(crowd, progress)).await;
-        until_busy_at(context, crowd, spec, started, limit_at).await
+        until_busy_at_limit(acquisition, crowd).await
     };
     let message = tokio::select! {
         biased;
@@ -105,7 +105,7 @@ impl<'a> Place<'a> {
                     return Ok(Some(Self { context, crowd, arrival, limit, message }));
                 }
             }
-            // A refusal is as true as any other `Busy`.
+            // Like any other `Busy`, a refusal needs a recent reply that shows a busy lock.
             if let Some(busy) =
                 busy_at(context, crowd, spec, started, started).or_else(|| refusal(context, crowd))
             {
@@ -120,9 +120,14 @@ impl<'a> Place<'a> {
 impl Drop for Place<'_> {
     fn drop(&mut self) {
         let is_dropped = !self.limit.has_passed();
-        let sender = self.crowd.state().remove_call(self.arrival, is_dropped, self.context.now());
-        // This can wake a task, so the crowd is unlocked first.
-        drop(sender);
+        let mut state = self.crowd.state();
+        let sender = state.remove_call(self.arrival, is_dropped, self.context.now());
+        let was_last = state.calls.is_empty();
+        // Dropping the sender can wake a task, so the crowd is unlocked first.
+        drop((state, sender));
+        if was_last {
+            self.crowd.wake_task.notify_one();
+        }
     }
 }
 
@@ -141,19 +146,26 @@ async fn report_holder(crowd: &Crowd, progress: Option<&mut Progress<'_>>) {
     pending().await
 }
 
-/// Waits until the crowd knows that the lock was busy at `at`. The calls that need a reply for that share one.
-async fn until_busy_at(context: &Context, crowd: &Crowd, spec: &Spec, started: Moment, at: Moment) -> Busy {
+/// Waits until the crowd knows that the lock was busy at the call's limit. The calls that need a reply for that share one.
+async fn until_busy_at_limit(acquisition: &Acquisition<'_>, crowd: &Crowd) -> Busy {
+    let Acquisition { context, spec, started, limit_at, .. } = *acquisition;
     loop {
         let news = crowd.news.notified();
-        if let Some(busy) = busy_at(context, crowd, spec, started, at) {
+        if let Some(busy) = busy_at(context, crowd, spec, started, limit_at) {
             return Busy { queue_full: false, ..busy };
+        }
+        // If no reply comes, the call reports its delegate's error. The call itself has sent nothing.
+        let error = crowd.state().error.clone();
+        if let Some(mut error) = error {
+            error.may_have_run = false;
+            let _ = acquisition.with_pending(|pending| pending.error = Some(error));
         }
         crowd.ask_for_reply();
         news.await;
     }
 }
 
-/// Describes what blocked a call that has `started` at about `at`, if that is known.
+/// Describes what blocked a call at about the time `at`, if that is known. `started` is when the call began.
 fn busy_at(context: &Context, crowd: &Crowd, spec: &Spec, started: Moment, at: Moment) -> Option<Busy> {
     let is_recent = |sent: Moment| sent + MAX_AGE_OF_BUSY >= at;
     let (Sighting { busy, at: seen_at }, blocked_until) = {

@@ -14,6 +14,7 @@ mod join;
 pub(super) mod listing;
 mod local_wait;
 pub(super) mod multi;
+pub(super) mod nested_permit;
 pub(super) mod pass;
 pub(super) mod queue;
 pub(super) mod release;

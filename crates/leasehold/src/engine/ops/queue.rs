@@ -14,7 +14,7 @@ use super::acquisition::Acquisition;
 use super::join;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::{Kind, LostReason};
-use crate::engine::events::withdrawal;
+use crate::engine::events::{timers, withdrawal};
 use crate::engine::state::{Purpose, Stage, Win};
 use crate::types::{Busy, ClientHolder, Error, ErrorKind, Holder, Phase};
 
@@ -142,6 +142,7 @@ fn next_stage(
 ) -> impl Future<Output = Result<Stage, Error>> {
     poll_fn(move |task| {
         let mut table = acquisition.context.table();
+        timers::note_running_caller(acquisition.context, &mut table, &acquisition.spec.keys);
         let Some(pending) = table.pending(acquisition.owner.count) else {
             return Poll::Ready(Err(acquisition.closed_error()));
         };

@@ -12,9 +12,17 @@ use super::delegate_limit::DelegateLimit;
 use super::pending::{PendingAcquire, Sighting};
 use super::pressure::{LONG_QUEUE, Pressure, Unserved};
 use super::spec::Spec;
+use crate::backend::api::BackendError;
 use crate::base::{Arrival, LocalQueue, Moment};
 use crate::lease;
 use crate::types::{Busy, Remaining};
+
+/// How long a delegate stays in the queue without a call. It keeps the client's turn between two calls, but other callers
+/// see it as a waiter.
+const MAX_IDLE_TIME: Duration = Duration::from_secs(1);
+
+/// How long the length of the server's queue is a reason to refuse calls. The other waiters may have left since.
+const MAX_AGE_OF_LENGTH: Duration = Duration::from_secs(1);
 
 /// What ends the wait of a call. If the sender is dropped instead, the crowd has ended.
 pub(crate) enum Message {
@@ -42,18 +50,23 @@ pub(crate) struct CrowdState {
     pub(crate) has_ended: bool,
     pub(crate) calls: Calls,
     /// How long the latest call that gave up here had waited, or a guess until one has.
-    pub(crate) patience: Duration,
+    pub(crate) age_at_give_up: Duration,
+    /// When a call last left, with or without a hold.
+    call_left_at: Moment,
 
     /// The delegates that are in the server's queue or on their way to it.
     delegates: u64,
     limit: DelegateLimit,
     /// The server has refused a delegate, so no other is sent before this time.
     paused_until: Moment,
-    /// The length of the server's queue when a delegate last joined it.
+    /// The length of the server's queue when a delegate last joined it, and that time.
     queue_length: u64,
+    joined_at: Moment,
 
     /// What the latest reply to a delegate has shown.
     pub(crate) sighting: Option<Sighting>,
+    /// The error of the latest request of a delegate, if it failed.
+    pub(crate) error: Option<Box<BackendError>>,
     /// Until this time, the lock cannot become free without a grant to a delegate.
     pub(crate) blocked_until: Moment,
     /// A call is waiting for a newer sighting.
@@ -70,10 +83,13 @@ impl Crowd {
             pressure: Pressure::new(now),
             has_ended: false,
             calls: Calls::default(),
-            patience: Duration::from_secs(1),
+            age_at_give_up: Duration::from_secs(1),
+            call_left_at: now,
             delegates: 0,
             paused_until: Moment::default(),
             queue_length: 1,
+            joined_at: now,
+            error: None,
             sighting: None,
             blocked_until: Moment::default(),
             needs_reply: false,
@@ -113,6 +129,9 @@ impl CrowdState {
             0 => false,
             // The server decides about the first call, by accepting or refusing its delegate.
             _ if self.calls.is_empty() => self.delegates == 0 && self.is_paused(now),
+            max_waiters if now.since(self.joined_at) > MAX_AGE_OF_LENGTH => {
+                self.calls.len() as u64 >= max_waiters.into()
+            }
             max_waiters => self.demand() >= max_waiters.into(),
         }
     }
@@ -124,10 +143,11 @@ impl CrowdState {
         is_dropped: bool,
         now: Moment,
     ) -> Option<oneshot::Sender<Message>> {
+        self.call_left_at = now;
         let is_queue_long = self.demand() > LONG_QUEUE;
         // A call at its time limit can still use a grant, so only a dropped one makes the queue serve the newest.
         let call = if is_dropped { self.calls.give_up(arrival, now) } else { self.calls.remove(arrival) }?;
-        self.patience = now.since(arrival.at);
+        self.age_at_give_up = now.since(arrival.at);
         if is_queue_long {
             self.pressure.note_unserved(Unserved::GaveUp, now);
         }
@@ -143,13 +163,23 @@ impl CrowdState {
 
 /// The delegates' side.
 impl CrowdState {
+    /// Returns when the crowd ends or begins to drain, unless something changes until then.
+    pub(crate) fn ends_at(&self) -> Moment {
+        let is_idle = self.delegates > 0 && self.calls.is_empty();
+        let idle_until = if is_idle { self.call_left_at + MAX_IDLE_TIME } else { Moment::NEVER };
+        self.pressure.ends_at().min(idle_until)
+    }
+
+    /// Returns `true` if a call has waited much longer than those that give up, and so has a longer limit or none.
+    pub(crate) fn has_patient_call(&self, now: Moment) -> bool {
+        self.calls.oldest().is_some_and(|arrived| now.since(arrived) > self.age_at_give_up * 2)
+    }
+
     /// Returns when another delegate is needed, unless something changes until then.
     pub(crate) fn next_delegate_at(&self) -> Moment {
-        if self.delegates < self.limit.get().min(self.calls.len() as u64) {
-            self.paused_until
-        } else {
-            Moment::NEVER
-        }
+        // After the overload, each remaining call gets a delegate, so that it precedes the new calls.
+        let limit = if self.pressure.is_high() { self.limit.get() } else { u64::MAX };
+        if self.delegates < limit.min(self.calls.len() as u64) { self.paused_until } else { Moment::NEVER }
     }
 
     /// Counts a new delegate. Returns its options, and whether it is the only one.
@@ -177,15 +207,17 @@ impl CrowdState {
     /// Records the result of a request of `delegate`. `has_joined` means that it was not queued before that request.
     pub(crate) fn note_reply(&mut self, delegate: &PendingAcquire, has_joined: bool) {
         self.blocked_until = Moment::default();
+        self.error.clone_from(&delegate.error);
         let Some(sighting) = delegate.sighting.as_deref().filter(|_| delegate.error.is_none()) else {
             return;
         };
         let Sighting { busy, at } = sighting;
         if let Some(place) = busy.place.filter(|_| has_joined) {
             self.queue_length = place;
+            self.joined_at = *at;
         }
-        // Every release hands the lock over, so it becomes free only if a lease expires. That is the one in the reply or a
-        // later one, which lasts at least a claim time. Another library's release makes no hand-over.
+        // Every release hands the lock over, so it becomes free only if a lease expires. The reply shows the current
+        // holder's lease, and a later holder's lasts at least a claim time. Another library's release makes no hand-over.
         if let Remaining::For(remaining) = busy.remaining
             && delegate.is_queued()
             && !busy.is_foreign()

@@ -53,12 +53,16 @@ impl Holders {
         }
     }
 
-    /// Returns `true`, and counts a warning, if the current task holds the lock that it is about to wait for. Returns
-    /// `false` if there were too many recent warnings, or one for this lock.
+    /// Returns `true`, and counts a warning, if the current task holds the lock that it is about to wait for. The
+    /// limits of [`count_warning`](Self::count_warning) apply.
     pub(crate) fn should_warn(&mut self, keys: &Keys, now: Moment) -> bool {
+        self.counts.contains_key(&HolderKey::current(keys)) && self.count_warning(keys, now)
+    }
+
+    /// Returns `true`, and counts a warning, unless there were too many recent warnings or one for this lock.
+    pub(crate) fn count_warning(&mut self, keys: &Keys, now: Moment) -> bool {
         self.recent_warnings.retain(|(_, at)| now.since(*at) < WARN_INTERVAL);
-        let warn = self.counts.contains_key(&HolderKey::current(keys))
-            && self.recent_warnings.len() < MAX_WARNINGS
+        let warn = self.recent_warnings.len() < MAX_WARNINGS
             && self.recent_warnings.iter().all(|(name, _)| name != keys);
         if warn {
             self.recent_warnings.push((keys.clone(), now));

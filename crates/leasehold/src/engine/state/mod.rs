@@ -1,5 +1,6 @@
 //! The data that the engine keeps for a client. Nothing here sends a request.
 
+mod callers;
 mod cleanup_queue;
 mod crowd;
 mod crowds;
@@ -34,7 +35,7 @@ pub(super) use holders::HolderKey;
 pub(super) use lateness::Lateness;
 pub(super) use pending::{PendingAcquire, Purpose, Sighting, Stage, Win};
 pub(super) use pending_requests::PendingRequests;
-pub(super) use pressure::{LONG_QUEUE, Unserved};
+pub(super) use pressure::{LONG_QUEUE, Pressure, Unserved};
 pub(crate) use record::Record;
 pub(super) use renewal_queue::MAX_BATCH;
 pub(crate) use spawned::{Lifecycle, SpawnedTasks};

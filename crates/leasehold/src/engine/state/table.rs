@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::task::Waker;
 
+use super::callers::Callers;
 use super::crowd::Crowd;
 use super::crowds::have_same_terms;
 use super::holders::{HolderKey, Holders};
@@ -87,7 +88,6 @@ pub(crate) struct Table {
     renewal_wakeup: Moment,
     /// Decides which calls may still add an owner or start a hold.
     pub(crate) lifecycle: Lifecycle,
-    /// Only used for metrics.
     clock: Clock,
 }
 
@@ -242,19 +242,39 @@ impl Table {
             && let Some(lock) = self.waiters.get_mut(&pending.spec.keys)
         {
             lock.waiting.remove(&old_position);
-            if matches!(pending.stage, Stage::Waiting) {
-                lock.waiting.insert(position(pending.ticket, owner));
+            match pending.stage {
+                Stage::Waiting => _ = lock.waiting.insert(position(pending.ticket, owner)),
+                Stage::Won(win) if win.is_hold() => {
+                    lock.callers.note_grant(self.clock.now() + lease::claim_time(pending.spec.lease) / 2);
+                }
+                _ => {}
             }
         }
     }
 
     /// Returns the first idle waiter with a ticket, of a lock whose recheck is due. The lock's timer is reset to
-    /// `fallback`.
-    pub(crate) fn next_recheck(&mut self, now: Moment, fallback: Moment) -> Option<u64> {
+    /// `fallback`. A lock whose callers have stalled is skipped, and their wakers are added to `wakers`.
+    pub(crate) fn next_recheck(
+        &mut self,
+        now: Moment,
+        fallback: Moment,
+        wakers: &mut Vec<Waker>,
+    ) -> Option<u64> {
         loop {
             // A lock without a ready waiter is skipped until `fallback`. A waiter without a ticket is not ready,
             // because its own caller is still joining the queue.
             let keys = self.waiters.pop_due(now, fallback)?;
+            let lock = self.waiters.get_mut(&keys)?;
+            if lock.callers.detect_stall(now) {
+                for owner in lock.waiting() {
+                    if let Some(OwnerState::Pending(pending)) = self.owners.get_mut(&owner) {
+                        wakers.extend(pending.waker.take());
+                    }
+                }
+            }
+            if lock.callers == Callers::Stalled {
+                continue;
+            }
             let is_ready = |owner: &u64| match self.get(*owner) {
                 Some(OwnerState::Pending(pending)) => pending.is_idle() && pending.ticket.is_some(),
                 _ => false,
@@ -275,6 +295,16 @@ impl Table {
                 return Some(owner);
             }
         }
+    }
+
+    /// Schedules a request for the first queued waiter behind `ticket`. If the server has removed that waiter, the reply
+    /// starts a requeue. Returns whether a request was scheduled.
+    pub(crate) fn probe_waiter_after(&mut self, keys: &Keys, ticket: Ticket) -> bool {
+        let Some(lock) = self.waiters.get(keys).filter(|lock| lock.requeue.is_empty()) else { return false };
+        let is_queued = |owner: &u64| matches!(self.get(*owner), Some(OwnerState::Pending(pending)) if pending.is_queued());
+        let later = lock.waiting.range(position(Some(ticket), u64::MAX)..);
+        let next = later.map(|(_, owner)| *owner).find(is_queued);
+        self.waiters.get_mut(keys).zip(next).map(|(lock, owner)| lock.requeue.push(owner)).is_some()
     }
 
     /// Marks the outcome of all rechecks in flight as unknown, after the recheck task has panicked. Returns the

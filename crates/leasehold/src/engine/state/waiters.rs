@@ -5,6 +5,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
+use super::callers::Callers;
 use super::lost_races::LostRaces;
 use crate::backend::api::Ticket;
 use crate::base::{Keys, Kind, Moment};
@@ -25,7 +26,9 @@ pub(crate) struct AwaitedLock {
     claim_times: BTreeSet<(Duration, u64)>,
     /// The waiters whose stage is `Waiting`.
     pub(super) waiting: BTreeSet<Position>,
-    /// Waiters that must rejoin the queue because the server has lost it. The oldest is last.
+    /// Whether the waiters' callers are running, without which the lock is not rechecked.
+    pub(crate) callers: Callers,
+    /// Waiters that must rejoin the queue because the server may have lost them. The oldest is last.
     pub(super) requeue: Vec<u64>,
     /// The server may have lost some of the waiters: a reply that could have shown this was lost, or a requeue was
     /// interrupted. After the next reply that queues a waiter, all other waiters rejoin the queue.

@@ -22,7 +22,7 @@ use crate::base::panic;
 use crate::engine::context::Context;
 use crate::engine::ops::acquisition::Acquisition;
 use crate::engine::ops::queue::wait_for_turn;
-use crate::engine::state::{Crowd, Message, Spec, Win};
+use crate::engine::state::{Crowd, Message, Pressure, Spec, Win};
 use crate::lease;
 use crate::types::{Busy, ClientHolder, ErrorKind};
 
@@ -73,7 +73,7 @@ enum Next {
     End,
 }
 
-/// Keeps the crowd's delegates in the queue, until its pressure has passed or the client closes.
+/// Keeps the crowd's delegates in the queue, until its pressure has passed and its calls have left.
 async fn serve(served: Served<'_>) {
     let Served { context, ref crowd } = served;
     let spec = crowd.state().spec.clone();
@@ -85,16 +85,22 @@ async fn serve(served: Served<'_>) {
         let (wakeup, needs_reply) = {
             let mut state = crowd.state();
             let now = context.now();
-            if now >= state.pressure.ends_at() {
-                return;
+            if now >= state.ends_at() {
+                if state.calls.is_empty() {
+                    return;
+                }
+                // New calls join the server's queue again. The remaining ones stay, because they would lose their order
+                // if they were all woken to join it.
+                state.pressure = Pressure::new(now);
             }
             while state.next_delegate_at() <= now {
                 let (spec, is_only) = state.add_delegate();
                 delegates.push(delegate(context, crowd, spec, is_only));
             }
-            (state.pressure.ends_at().min(state.next_delegate_at()), state.needs_reply)
+            (state.ends_at().min(state.next_delegate_at()), state.needs_reply)
         };
-        // The calls that are still waiting for the window would keep the server busy, only to be refused.
+        // Moves the calls that are still waiting for room in the window to the crowd. Most would only join the server's
+        // queue to leave it again.
         if !delegates.is_empty() && !std::mem::replace(&mut has_recalled, true) {
             let wakers = context.table().recall(&spec);
             wakers.into_iter().for_each(Waker::wake);
@@ -129,7 +135,7 @@ async fn delegate(context: &Context, crowd: &Arc<Crowd>, spec: Arc<Spec>, is_onl
     let turn = tokio::select! {
         biased;
         turn = wait_for_turn(&mut delegate, None, &mut retry) => turn,
-        () = until_it_blocks_others(crowd, &spec) => Ok(None),
+        () = until_it_blocks_others(context, crowd, &spec) => Ok(None),
     };
     crowd.state().remove_delegate();
     crowd.wake_task.notify_one();
@@ -156,6 +162,8 @@ async fn delegate(context: &Context, crowd: &Arc<Crowd>, spec: Arc<Spec>, is_onl
 async fn offer(context: &Context, crowd: &Crowd, spec: &Spec, owner: u64) -> Next {
     loop {
         let Some(call) = crowd.state().calls.pop(context.now()) else { return Next::Continue };
+        // A call that `max_waiters` was about to refuse may fit now.
+        crowd.news.notify_waiters();
         let (taken, answer) = oneshot::channel();
         // If the call is dropped before it reads the offer, so is `taken`.
         let _ = call.send(Message::Offer { owner, taken });
@@ -185,20 +193,23 @@ fn refuse_calls(context: &Context, crowd: &Crowd, busy: &Busy) -> Next {
 /// Completes when the delegate of a large request must give way to the smaller ones behind it.
 ///
 /// That is when it waits for a hold that outlasts the calls. Each call would have left the queue at its limit, but a
-/// delegate would block it until that hold ends.
-async fn until_it_blocks_others(crowd: &Crowd, spec: &Spec) {
-    if spec.share.count == 1 {
+/// delegate would block it until that hold ends. The delegate stays for a call with a longer limit, which could otherwise
+/// starve.
+async fn until_it_blocks_others(context: &Context, crowd: &Crowd, spec: &Spec) {
+    let is_large_request = spec.share.count > 1;
+    if !is_large_request {
         return pending().await;
     }
     loop {
-        let patience = crowd.state().patience.max(ASKING_INTERVAL);
-        sleep(patience).await;
+        let limit = crowd.state().age_at_give_up.max(ASKING_INTERVAL);
+        sleep(limit).await;
         let news = crowd.news.notified();
         crowd.ask_for_reply();
         news.await;
         let state = crowd.state();
         let holder = state.sighting.as_ref().and_then(|sighting| sighting.busy.holder()?.client());
-        if holder.and_then(ClientHolder::held_for).is_none_or(|age| age >= patience) {
+        let outlasts_calls = holder.and_then(ClientHolder::held_for).is_none_or(|age| age >= limit);
+        if outlasts_calls && !state.has_patient_call(context.now()) {
             return;
         }
     }

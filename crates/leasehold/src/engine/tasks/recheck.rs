@@ -64,11 +64,14 @@ pub(super) async fn recheck(context: &Context, owner: u64) {
 /// Returns the next waiter whose recheck is due, or else one that must rejoin the queue of a `requeueing` lock.
 fn next_owner(context: &Context, requeueing: &mut Vec<Keys>) -> Option<u64> {
     let now = context.now();
-    let mut table = context.table();
+    let mut stalled_callers = Vec::new();
     // This also moves the lock's timer to the second argument, so that the lock is not due again at once.
-    if let Some(owner) = table.next_recheck(now, now + FALLBACK_DELAY) {
-        return Some(owner);
+    let due = context.table().next_recheck(now, now + FALLBACK_DELAY, &mut stalled_callers);
+    stalled_callers.into_iter().for_each(Waker::wake);
+    if due.is_some() {
+        return due;
     }
+    let mut table = context.table();
     loop {
         if let Some(owner) = table.next_requeue(requeueing.last()?) {
             return Some(owner);

@@ -88,7 +88,7 @@ impl Injector<'_> {
             };
             let connections = world.network().connections_of(process.host);
             let connection = self.rng.choice(connections.iter().copied());
-            match self.rng.u8(..11) {
+            match self.rng.u8(..12) {
                 0 => {
                     note("pause");
                     process.pause_for(duration).await;
@@ -130,6 +130,10 @@ impl Injector<'_> {
                 8 => {
                     note("more calls than the servers can answer");
                     surge::run(world, self.history, &fleet.members[index]).await;
+                }
+                9 => {
+                    note("blocked runtime");
+                    process.block_runtime_for(duration).await;
                 }
                 _ => {
                     note("lost, delayed and repeated messages");

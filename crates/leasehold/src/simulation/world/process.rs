@@ -42,7 +42,8 @@ impl Process {
     pub(in crate::simulation) fn start(world: &World, name: &str, rate: f64) -> Self {
         let scheduler = world.scheduler.clone();
         let runtime = Handle::current();
-        let tasks = Arc::new(Tasks { id: scheduler.add_process(name), scheduler, runtime });
+        let (background, callers) = (scheduler.add_process(name), scheduler.add_process(name));
+        let tasks = Arc::new(Tasks { background, callers, scheduler, runtime });
         let clock = Arc::new(DriftingClock { started: Instant::now(), rate });
         let host = world.network().add_client(name);
         Self {
@@ -76,7 +77,7 @@ impl Process {
         &self,
         task: impl Future<Output = ()> + Send + 'static,
     ) -> JoinHandle<()> {
-        self.tasks.start(Box::pin(CURRENT.scope(self.clone(), task)))
+        self.tasks.scheduler.spawn(self.tasks.callers, Box::pin(CURRENT.scope(self.clone(), task)))
     }
 
     /// Returns the process that has [spawned](Self::spawn) the current task.
@@ -99,18 +100,26 @@ impl Process {
 
     /// Stops all tasks for a while, as `SIGSTOP` does. The process's clock keeps running.
     pub(in crate::simulation) async fn pause_for(&self, duration: Duration) {
-        self.tasks.scheduler.set_status(self.tasks.id, Status::Paused);
+        self.tasks.set_status(Status::Paused);
         tokio::time::sleep(duration).await;
-        self.tasks.scheduler.set_status(self.tasks.id, Status::Running);
+        self.tasks.set_status(Status::Running);
+    }
+
+    /// Stops the [spawned](Self::spawn) tasks and their work for a while. The client's background tasks keep running.
+    pub(in crate::simulation) async fn block_runtime_for(&self, duration: Duration) {
+        self.tasks.scheduler.set_status(self.tasks.callers, Status::Paused);
+        tokio::time::sleep(duration).await;
+        self.tasks.scheduler.set_status(self.tasks.callers, Status::Running);
     }
 
     /// Drops all tasks without polling them again, which closes the connections.
     pub(in crate::simulation) fn kill(&self) {
-        self.tasks.scheduler.set_status(self.tasks.id, Status::Killed);
+        self.tasks.set_status(Status::Killed);
     }
 
     pub(in crate::simulation) fn task_count(&self) -> usize {
-        self.tasks.scheduler.task_count(self.tasks.id)
+        let Tasks { background, callers, scheduler, .. } = &*self.tasks;
+        scheduler.task_count(*background) + scheduler.task_count(*callers)
     }
 
     /// Converts a duration on this process's clock to true time.
@@ -120,9 +129,19 @@ impl Process {
 }
 
 struct Tasks {
-    id: ProcessId,
+    /// The tasks of the client's background thread.
+    background: ProcessId,
+    /// The tasks on the application's runtime.
+    callers: ProcessId,
     scheduler: Arc<Scheduler>,
     runtime: Handle,
+}
+
+impl Tasks {
+    fn set_status(&self, status: Status) {
+        self.scheduler.set_status(self.background, status);
+        self.scheduler.set_status(self.callers, status);
+    }
 }
 
 impl Executor for Tasks {
@@ -131,11 +150,11 @@ impl Executor for Tasks {
     }
 
     fn start(&self, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
-        self.scheduler.spawn(self.id, task)
+        self.scheduler.spawn(self.background, task)
     }
 
     fn start_work(&self, _: &Handle, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
-        self.start(task)
+        self.scheduler.spawn(self.callers, task)
     }
 }
 

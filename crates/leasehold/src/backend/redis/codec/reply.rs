@@ -194,7 +194,7 @@ pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>> 
         let at = if reply == "released" { 0 } else { reply.parse().map_err(|_| unknown(&reply))? };
         return Ok(Reply::new(ServerTime(at), ReleaseReply::RELEASED));
     }
-    let (Reply { at, mut grants, more_to_grant, body: tag, .. }, mut fields) = header(value, keys)?;
+    let (Reply { at, mut grants, mut more_to_grant, body: tag, .. }, mut fields) = header(value, keys)?;
     let mut body = match &*tag {
         "released" => {
             let broken_key = Some(fields.string()?.to_string()).filter(|key| !key.is_empty());
@@ -211,6 +211,7 @@ pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>> 
         let owner = fields.string()?;
         let metadata = fields.string()?;
         let ttl = fields.number::<i64>()?;
+        more_to_grant = owner.is_empty() && ttl == -1;
         // An owner in an unknown format, perhaps of a later version, does not belong to this client.
         if let (Ok(owner), Ok(ttl)) = (owner.parse(), u64::try_from(ttl)) {
             grants.push(grant(keys, owner, token(&metadata), Duration::from_millis(ttl)));

@@ -101,3 +101,20 @@ fn a_crowd_of_writers_that_never_fit_lets_readers_through() {
         assert_eq!(writers.during(&peers[1..], &Arc::default(), reads).await, 5);
     });
 }
+
+#[test]
+fn a_writer_without_a_limit_is_served_although_its_crowd_gives_way_to_readers() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let peers = peers(&scene, 2).await;
+        let readers =
+            Sale { primitive: Primitive::Reader, rate: 10, limit: ms(500), hold_time: ms(1_500), ..SALE };
+        let writers = Sale { primitive: Primitive::Writer, ..SALE };
+        let lock = peers[1].client().rw_lock(NAME).unwrap();
+        let write = async {
+            sleep(SECOND * 2).await;
+            timeout(SECOND * 2, lock.write()).await.is_ok()
+        };
+        let results = Arc::default();
+        assert!(readers.during(&peers[..1], &results, writers.during(&peers[1..], &results, write)).await);
+    });
+}

@@ -66,3 +66,46 @@ fn a_crowd_that_leaves_does_not_delay_the_release_of_a_hold() {
         scene.assert_clean(&["job"]);
     });
 }
+
+/// Makes the calls of `lock` a crowd. The lock must be held.
+async fn overload(lock: &crate::Lock) {
+    let limited = lock.max_wait(SALE.limit);
+    futures_util::future::join_all((0..100).map(|_| limited.acquire())).await;
+}
+
+#[test]
+fn the_calls_that_outlast_a_crowd_keep_their_order_and_precede_new_calls() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let peers = peers(&scene, 1).await;
+        let lock = peers[0].client().lock(NAME).unwrap();
+        let holder = hold(&lock).await;
+        overload(&lock).await;
+        let served = Arc::<Mutex<Vec<usize>>>::default();
+        for index in 0..10 {
+            let (lock, served) = (lock.clone(), served.clone());
+            peers[0].process.spawn(async move {
+                let _guard = lock.acquire().await.unwrap();
+                served.lock().push(index);
+            });
+            sleep(if index == 7 { CROWD_LIFETIME } else { ms(30) }).await;
+        }
+        assert_eq!(waiters(&peers[0]).await, 10);
+        release(holder).await;
+        sleep(SECOND).await;
+        assert!(served.lock().iter().copied().eq(0..10), "{:?}", served.lock());
+    });
+}
+
+#[test]
+fn a_delegate_without_calls_leaves_the_queue_after_a_second() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let peers = peers(&scene, 1).await;
+        let lock = peers[0].client().lock(NAME).unwrap();
+        let _holder = hold(&lock).await;
+        overload(&lock).await;
+        lock.max_wait(SALE.limit).acquire().await.unwrap_err();
+        assert_eq!(waiters(&peers[0]).await, 1);
+        sleep(ms(1_050)).await;
+        assert_eq!(waiters(&peers[0]).await, 0);
+    });
+}

@@ -105,3 +105,36 @@ fn a_call_wakes_rarely_during_its_grace_period() {
         assert!(polls <= 8, "{polls} polls");
     });
 }
+
+#[test]
+fn max_waiters_stops_refusing_when_the_other_waiters_have_left() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let peers = peers(&scene, 2).await;
+        let [other, lock] = [0, 1].map(|index| peers[index].client().lock(NAME).unwrap());
+        let lock = lock.max_waiters(10).unwrap();
+        let _holder = hold(&other).await;
+        for limit in [ms(500)].into_iter().chain([SECOND; 9]) {
+            let other = other.max_wait(limit);
+            peers[0].process.spawn(async move { drop(other.acquire().await) });
+        }
+        sleep(ms(100)).await;
+        futures_util::future::join_all((0..100).map(|_| lock.acquire())).await;
+        sleep(ms(500)).await;
+        let mut tenth = Box::pin(lock.acquire());
+        timeout(ms(1_100), &mut tenth).await.unwrap_err();
+        assert_eq!(waiters(&peers[0]).await, 1);
+        timeout(ms(500), lock.acquire()).await.expect_err("the call should wait");
+    });
+}
+
+#[test]
+fn a_call_reports_the_outage_that_its_delegate_has_met() {
+    Scene::run(Layout::Standalone, async |mut scene| {
+        let peers = peers(&scene, 1).await;
+        let results = SharedResults::default();
+        SALE.run(&peers, ms(400), &results).await;
+        tokio::join!(biased; scene.deployment.restart(0, SECOND * 4, true), SALE.run(&peers, SECOND * 3, &results));
+        let last = results.lock().errors.pop().unwrap();
+        assert_eq!((last.kind(), last.may_have_changed_server()), (ErrorKind::Unavailable, false), "{last}");
+    });
+}

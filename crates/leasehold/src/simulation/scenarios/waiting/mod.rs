@@ -1,11 +1,15 @@
 //! Waiting, queues, polling and cancellation.
 
+mod blocked_runtime;
 #[cfg(feature = "memory")]
 mod both_backends;
 mod busy;
+mod cache;
 mod cancel;
 mod cost;
 mod groups;
+mod long_queue;
+mod nested_permits;
 mod outage;
 mod polling;
 mod push;
@@ -13,6 +17,7 @@ mod redisson;
 mod unresponsive;
 #[cfg(feature = "memory")]
 mod until_free;
+mod unused_lock;
 
 use std::convert::identity;
 use std::iter::repeat;
@@ -30,13 +35,57 @@ use crate::simulation::engine::rig::{Rig, Waiter, ends_within, hold, release, sh
 use crate::simulation::engine::{LEASE, NOTHING, SECOND, SHORT};
 use crate::simulation::ms;
 use crate::simulation::world::Fault::{DelayReply, DelayRequest, Fail, Ignore, LoseReply};
-use crate::simulation::world::{Host, Layout, PushFault, RequestFault};
+use crate::simulation::world::{Host, Layout, Process, PushFault, RequestFault};
 use crate::{ClientBuilder, ErrorKind, HoldState, Lock, Outcome};
 
 /// The claim time for [`LEASE`].
 const CLAIM_TIME: Duration = ms(5_000);
 /// Enough for a hand-over and a claim.
 const PROMPT: Duration = ms(10);
+
+/// How an instance stops serving its waiters.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Failure {
+    Killed,
+    Frozen,
+    BlockedRuntime,
+}
+
+impl Failure {
+    const ALL: [Self; 3] = [Self::Killed, Self::Frozen, Self::BlockedRuntime];
+
+    /// The failure lasts until [`resume`].
+    async fn hit(self, process: &Process) {
+        match self {
+            Self::Killed => process.kill(),
+            Self::Frozen => _ = timeout(ms(1), process.pause_for(LEASE)).await,
+            Self::BlockedRuntime => _ = timeout(ms(1), process.block_runtime_for(LEASE)).await,
+        }
+        sleep(PROMPT).await;
+    }
+}
+
+async fn resume(process: &Process) {
+    process.pause_for(Duration::ZERO).await;
+}
+
+/// Starts `count` calls in `process` that release the lock at once. Returns the numbers of those that have been served.
+async fn start_calls(process: &Process, lock: &Lock, count: usize) -> Arc<Mutex<Vec<usize>>> {
+    let served = Arc::<Mutex<Vec<usize>>>::default();
+    for number in 0..count {
+        let (lock, served) = (lock.clone(), served.clone());
+        process.spawn(async move {
+            let _guard = lock.acquire().await.unwrap();
+            served.lock().push(number);
+        });
+        // A client's first wait opens its push connection. Many calls start in batches, to save time.
+        if number == 0 || count <= 200 || number % 100 == 0 {
+            sleep(ms(if number == 0 { 30 } else { 3 })).await;
+        }
+    }
+    sleep(SHORT).await;
+    served
+}
 
 /// Returns the lock `a` of a new client.
 async fn other_lock(rig: &Rig) -> Lock {

@@ -1,7 +1,6 @@
 //! Killed holders and stopped waiters delay live waiters by a bounded time.
 
 use super::*;
-use crate::simulation::world::Process;
 
 /// Its claim time is 1 s.
 const SHORT_LEASE: Duration = ms(2_000);

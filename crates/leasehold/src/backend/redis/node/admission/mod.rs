@@ -74,8 +74,8 @@ impl Gate {
         match self.tick - tick {
             0 => self.reserved -= 1,
             1 => self.reserved_earlier -= 1,
-            // The reservation has lapsed. The request may still use the room of a newer one, or a runtime that is always
-            // slow would never send any.
+            // The reservation has lapsed, but the request may go if the window has room, even if that room is reserved.
+            // Otherwise a runtime that is always slow would never send a request.
             _ => return self.window.room() > 0,
         }
         true
@@ -102,7 +102,7 @@ impl Admission {
         Self { gates: Mutex::default(), wake_monitor: Default::default(), clock }
     }
 
-    /// Counts a request if the window has room. It overtakes nobody, because no request waits while there is room for it.
+    /// Counts a request if the window has room. No request of the same priority waits while there is room.
     pub(super) fn try_admit(&self, link: Link, priority: Priority) -> bool {
         let mut gates = self.gates.lock();
         let has_room = gates.has_room(link, priority);

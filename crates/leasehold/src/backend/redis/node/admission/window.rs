@@ -47,7 +47,7 @@ pub(super) struct Window {
     limit: u64,
     sent: u64,
     answered: u64,
-    /// Set while every reply has been late, or since the limit was last reduced for that.
+    /// The current series of late replies. A prompt reply ends it, and a reduction of the limit starts a new one.
     late: Option<LateReplies>,
     /// Replaces the measured round trip if it is longer. Any faster reply lowers it.
     assumed_round_trip: Duration,
@@ -129,11 +129,13 @@ impl Window {
         }
         let is_at_floor = self.limit == MIN_LIMIT && self.unanswered() < MIN_LIMIT;
         if is_at_floor && is_used {
+            // So few requests cannot cause the delay, so the server is probably farther away than was measured.
             if elapsed < REMEASURE_AFTER {
                 return;
             }
             self.assumed_round_trip = late.shortest_delay.min(MAX_ASSUMED_ROUND_TRIP);
         } else if is_used || self.unanswered() >= MIN_LIMIT {
+            // The new limit is the number of requests that the server has answered per target delay.
             let within_target =
                 u128::from(self.answered - late.answered) * target.as_micros() / elapsed.as_micros();
             self.limit = u64::try_from(within_target).unwrap_or(MAX_LIMIT).clamp(MIN_LIMIT, self.limit);

@@ -32,8 +32,8 @@ local function grant_lock(ctx, owner, lease, claim, previous)
 end
 
 -- Finds the first live waiter, or else the first late one, and removes the waiters before it whose clients are gone.
--- Returns {owner, entry} or nil, and whether the scan was truncated. It stops after 4,096 waiters or when `cache` is
--- full.
+-- Returns {owner, entry} or nil, whether the scan was truncated, and how many waiters it has removed. It stops after
+-- 4,096 waiters or when `cache` is full.
 local function find_next_waiter(ctx, cache)
   local live, late
   local gone, from, truncated = {}, 0, false
@@ -67,7 +67,7 @@ local function find_next_waiter(ctx, cache)
     truncated = truncated or (from >= 4096 and redis.call('ZCARD', ctx.queue) > from)
   end
   remove_waiters(ctx, gone)
-  return live or late, truncated
+  return live or late, truncated, #gone
 end
 
 -- Grants a free lock to the next waiter, after those that only wait until it is free have passed.
@@ -75,20 +75,27 @@ end
 -- truncated scan finds no other waiter. The result is one of:
 --   a grant    the result of grant_lock, with the waiter's client and channel
 --   a failure  {failure, channel, message}. No token can be issued, so the lock stays free and the waiter stays queued.
---   nothing    {truncated}. If `truncated` is true, a waiter later in the queue may be eligible.
+--   nothing    {truncated, more}. If `truncated` is true, a waiter later in the queue may be eligible. If `more` is true
+--              too, another script would get further.
 -- The script must end with publish(result.channel, result.message).
 local function hand_over(ctx, caller)
   local cache = new_client_cache(ctx, 512)
-  local waiter, truncated = find_next_waiter(ctx, cache)
+  local waiter, truncated, removed = find_next_waiter(ctx, cache)
   -- A waiter that only waits until the lock is free still gets a grant in two cases, and its release then continues:
-  -- beyond this budget, and behind a skipped waiter, whose ticket must not count as passed.
+  -- beyond this budget, and if it polls behind a skipped waiter that wants a hold.
   local may_pass = 4096
-  while waiter and may_pass > 0 and waits_until_free(waiter.entry)
-    and redis.call('ZRANK', ctx.queue, waiter.owner) == 0
-  do
+  while waiter and may_pass > 0 and waits_until_free(waiter.entry) do
     --@include pass_adjacent_waiters
-    may_pass = may_pass - pass_adjacent_waiters(ctx, may_pass)
-    waiter, truncated = find_next_waiter(ctx, cache)
+    local passed = pass_adjacent_waiters(ctx, may_pass)
+    if passed == 0 then
+      --@include pass_behind_skipped_waiter
+      passed = pass_behind_skipped_waiter(ctx, cache, waiter.owner, may_pass)
+    end
+    if passed == 0 then
+      break
+    end
+    may_pass = may_pass - passed
+    waiter, truncated, removed = find_next_waiter(ctx, cache)
   end
   if not waiter and truncated and caller then
     -- The caller has no entry if it has just passed.
@@ -96,7 +103,7 @@ local function hand_over(ctx, caller)
     waiter = entry and {owner = caller, entry = entry}
   end
   if not waiter then
-    return {truncated = truncated}
+    return {truncated = truncated, more = truncated and removed > 0}
   end
   local lease, claim, kind, _, _, client = parse_waiter(waiter.entry)
   if kind ~= 'x' then

@@ -8,6 +8,14 @@ local function client_of(owner)
   return string.match(owner, '^[^:]*')
 end
 
+local function clients_of(owners)
+  local clients = {}
+  for i = 1, #owners do
+    clients[i] = client_of(owners[i])
+  end
+  return clients
+end
+
 local function belongs_to(owner, client)
   return string.sub(owner, 1, #client + 1) == client .. ':'
 end
@@ -42,12 +50,12 @@ local function client_status(deadline, mode, has_missed_grant, subscribers, now)
   return late and 'late' or 'live'
 end
 
--- Returns whether a client counts as gone before its minute has passed: it has lost its subscription, it has missed its
--- deadline, and the queue is long. Every hand-over would otherwise read all the waiters of a crashed client. A barrier
--- keeps them, because they may belong to a departing party.
-local function is_gone_early(ctx, deadline, mode, subscribers)
-  return mode == 'c' and subscribers == 0 and deadline <= ctx.now and ctx.kind ~= 'b'
-    and redis.call('ZCARD', ctx.queue) > 64
+-- Returns whether a client that is not live counts as gone before its minute has passed. That is so in a long queue,
+-- where every hand-over would otherwise read all its waiters. A late client gets 5 s, because it may only be busy. A
+-- barrier keeps its waiters, because they may belong to a departing party.
+local function is_gone_early(ctx, status, deadline)
+  local is_unresponsive = status == 'unreachable' or deadline + 5000000 <= ctx.now
+  return is_unresponsive and ctx.kind ~= 'b' and redis.call('ZCARD', ctx.queue) > 64
 end
 
 -- Returns an empty cache of client statuses, which classify_clients fills with up to `limit` clients.
@@ -98,9 +106,9 @@ local function classify_clients(ctx, cache, clients)
     end
     cache.uncounted = cache.uncounted or subscribers == -1
     status[known[n]] = client_status(deadlines[n], modes[n], missed_grants[n], subscribers, ctx.now)
-    if status[known[n]] == 'unreachable' then
+    if status[known[n]] ~= 'live' then
       --@include is_gone_early
-      status[known[n]] = is_gone_early(ctx, deadlines[n], modes[n], subscribers) and 'gone' or 'unreachable'
+      status[known[n]] = is_gone_early(ctx, status[known[n]], deadlines[n]) and 'gone' or status[known[n]]
     end
     if modes[n] ~= 'p' then
       cache.channels[known[n]] = channels[n]
@@ -110,10 +118,7 @@ end
 
 -- Classifies the clients of up to 512 owners. Returns the cache and each owner's client.
 local function classify_owners(ctx, owners)
-  local cache, clients = new_client_cache(ctx, #owners), {}
-  for i = 1, #owners do
-    clients[i] = client_of(owners[i])
-  end
+  local cache, clients = new_client_cache(ctx, #owners), clients_of(owners)
   classify_clients(ctx, cache, clients)
   return cache, clients
 end

@@ -5,7 +5,7 @@ local function next_holder(ctx, result)
   if result.client == ctx.client then
     return result.owner, result.metadata, result.ttl
   end
-  return '', '', 0
+  return '', '', result.more and -1 or 0
 end
 
 -- Ends the hold or deletes the foreign value, and hands the lock over. Returns the reply.

@@ -21,8 +21,15 @@ local function free_reply(ctx, passed)
   return {'free', ctx.now, passed}
 end
 
--- Lets the waiters at the head of the queue pass that wait until the lock is free, up to about `limit`. Sends one message
--- to each of their clients. Sets `ctx.passed` to the last ticket, and returns their number.
+-- Returns the channel of a client that is subscribed, or nil.
+local function read_channel(ctx, client)
+  local _, mode, channel = parse_liveness(redis.call('HGET', ctx.waiters, 'c:' .. client))
+  return mode == 'c' and channel or nil
+end
+
+-- Lets the waiters at the head of the queue pass that wait until the lock is free, up to about `limit`, whether or not
+-- their clients are reachable. Sends one message to each client. Sets `ctx.passed` to the last ticket, and returns
+-- their number.
 local function pass_adjacent_waiters(ctx, limit)
   local passing = {}
   local at_end = false
@@ -37,6 +44,9 @@ local function pass_adjacent_waiters(ctx, limit)
       passing[#passing + 1] = owners[i]
     end
   end
+  if #passing == 0 then
+    return 0
+  end
 
   ctx.passed = tonumber(redis.call('ZSCORE', ctx.queue, passing[#passing]))
   local ticket_str = format_int(ctx.passed)
@@ -49,9 +59,40 @@ local function pass_adjacent_waiters(ctx, limit)
     local client = client_of(owner)
     if not notified[client] then
       notified[client] = true
-      local _, mode, channel = parse_liveness(redis.call('HGET', ctx.waiters, 'c:' .. client))
-      publish(mode == 'c' and channel or nil, format_message(ctx, 'f', owner, ticket_str, '0'))
+      publish(read_channel(ctx, client), format_message(ctx, 'f', owner, ticket_str, '0'))
     end
+  end
+  return #passing
+end
+
+-- Lets live waiters pass from the owner `first` on, which is behind a skipped waiter that wants a hold. `passed` must
+-- stay below that waiter's ticket, so each gets its own message, a grant with the token 0. Stops at a live waiter that
+-- wants a hold or polls, or after reading about `limit` waiters. Returns how many have passed.
+local function pass_behind_skipped_waiter(ctx, cache, first, limit)
+  local passing, channels = {}, {}
+  local from = redis.call('ZRANK', ctx.queue, first)
+  local last_rank, at_end = from + limit, false
+  while not at_end and from < last_rank do
+    local owners, entries = read_queue_page(ctx, from)
+    local clients = clients_of(owners)
+    classify_clients(ctx, cache, clients)
+    at_end = #owners == 0
+    for i, client in ipairs(clients) do
+      if cache.status[client] == 'live' then
+        channels[client] = channels[client] or read_channel(ctx, client)
+        at_end = not (channels[client] and waits_until_free(entries[i]))
+        if at_end then
+          break
+        end
+        passing[#passing + 1] = owners[i]
+      end
+    end
+    from = from + #owners
+  end
+
+  remove_waiters(ctx, passing)
+  for _, owner in ipairs(passing) do
+    publish(channels[client_of(owner)], format_message(ctx, 'g', owner, '0', '1000'))
   end
   return #passing
 end

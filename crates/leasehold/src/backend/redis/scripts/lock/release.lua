@@ -22,7 +22,7 @@
 --                                         that the owner had, from 1, or 0.
 --   kind now letter                       the foreign target is a shared record, and was left alone
 --   NEXT is the owner, metadata and remaining time of the holder if that is an owner of the calling client.
---   Otherwise it is '', '', 0.
+--   Otherwise it is '', '', 0, or '', '', -1 if the client must continue the hand-over with another release.
 -- First write
 --   DEL, UNLINK, HDEL, ZREM or PEXPIRE, all of which a full server accepts.
 local name, queue, waiters = KEYS[1], KEYS[3], KEYS[4]
