@@ -7,6 +7,7 @@ mod costs;
 mod crash;
 mod drivers;
 mod failures;
+mod fleets;
 mod floor;
 mod held;
 mod loss;
@@ -57,7 +58,7 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 14] = [
+pub(crate) const BENCHMARKS: [Benchmark; 15] = [
     Benchmark::new("peers_delayed", 330, |results| Box::pin(peers::delayed(results))).installing(),
     Benchmark::new("peers_loopback", 300, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("cluster", 50, |results| Box::pin(cluster::measure(results))).installing(),
@@ -65,6 +66,7 @@ pub(crate) const BENCHMARKS: [Benchmark; 14] = [
     Benchmark::new("requests", 280, |results| Box::pin(requests::measure(results))).beside(&requests::PEERS),
     Benchmark::new("overload", 220, |results| Box::pin(overload::measure(results))).beside(&overload::PEERS),
     Benchmark::new("arrivals", 220, |results| Box::pin(arrivals::measure(results))).beside(&arrivals::PEERS),
+    Benchmark::new("fleets", 260, |results| Box::pin(fleets::measure(results))).beside(&fleets::PEERS),
     Benchmark::new("orders", 180, |results| Box::pin(orders::measure(results))).beside(&orders::PEERS),
     Benchmark::new("server_cost", 160, |results| Box::pin(server_cost::measure(results)))
         .beside(&server_cost::PEERS),

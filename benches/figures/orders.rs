@@ -8,9 +8,8 @@ use crate::measure::{Band, Cell, Curves, Failure, Results, Scale, Table};
 
 pub(super) const PEERS: [&str; 1] = ["rslock"];
 
-/// The capacity is measured with this many calls running for each server. They keep it busy, and none times out.
-const CAPACITY_CALLS: u32 = 256;
-const SHARDS: u32 = 3;
+/// The capacity is measured with this many calls running. They keep the servers busy, and none times out.
+const CAPACITY_CALLS: u32 = 1_024;
 /// High enough that a call that ends is replaced at once.
 const CAPACITY_RATE: u32 = 100_000;
 /// The multiples of the capacity, each with its label.
@@ -75,7 +74,7 @@ impl Sweep {
             patience: PATIENCE,
             ..Settings::DEFAULT
         };
-        let max_calls = Some(if cluster { SHARDS * CAPACITY_CALLS } else { CAPACITY_CALLS });
+        let max_calls = Some(CAPACITY_CALLS);
         let capacity = sale::measure(Settings { rate: CAPACITY_RATE, max_calls, ..base }).await?;
         let rate = capacity.sales.holds.iter().sum::<u32>() / u32::from(steady);
         let stalled = Settings {
