@@ -32,7 +32,7 @@ pub(super) fn render_curves(curves: &Curves, file: &Path) -> Result<(), Failure>
     match curves.x_scale {
         Scale::Linear => lines::draw(&root, curves, last, 0.0..last)?,
         Scale::Log => {
-            lines::draw(&root, curves, last, (first..last).log_scale().with_key_points(curves.x.clone()))?
+            lines::draw(&root, curves, last, (first..last).log_scale().with_key_points(curves.x.clone()))?;
         }
     }
     Ok(root.present()?)

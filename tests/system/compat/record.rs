@@ -14,9 +14,8 @@ use leasehold_tests::inspector::Inspector;
 use tokio::task::JoinSet;
 
 use self::assemble::Library;
-use crate::compat::old::Resource;
 use crate::compat::snapshot::{Snapshot, root, sha1};
-use crate::compat::{HOUR, TIMEOUT, connect, join, quorum, raise, records, slots, withdrawal};
+use crate::compat::{HOUR, TIMEOUT, connect, join, quorum, raise, records, slots};
 
 /// Each entry point and its name in a snapshot. A script keeps the name of its first release, so that the client in
 /// `old` can run every snapshot.

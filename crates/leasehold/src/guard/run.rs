@@ -124,8 +124,9 @@ impl Guard {
         work: impl FnOnce() -> W,
     ) -> Result<W::Output, LostReason> {
         let executing = self.begin_work(if_abandoned);
-        let work = self.semaphores_of_work().scope(engine::as_work(async { work().await }));
-        let work = SCOPE.scope(self.scope_of_work(), work);
+        let semaphores = self.semaphores_of_work();
+        let work = SCOPE
+            .scope(self.scope_of_work(), async { semaphores.scope(engine::as_work(pin!(work()))).await });
         // The work is dropped at the end of this statement, before it is recorded as finished.
         let result = while_held(pin!(work.instrument(self.span())), || self.state(), self.ended()).await;
         executing.finish();
@@ -176,7 +177,8 @@ impl AllGuard {
         work: impl FnOnce(AllHeld) -> W,
     ) -> Result<Done<W::Output>, Error> {
         let executing = self.begin_work(if_abandoned);
-        let work = self.semaphores_of_work().scope(engine::as_work(async { work(self.held()).await }));
+        let semaphores = self.semaphores_of_work();
+        let work = async { semaphores.scope(engine::as_work(pin!(work(self.held())))).await };
         let work = SCOPE.scope(self.scope_of_work(), work);
         let result = while_held(pin!(work.instrument(self.span())), || self.state(), self.ended()).await;
         if result.is_ok() {

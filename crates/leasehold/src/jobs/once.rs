@@ -95,7 +95,7 @@ impl Lock {
 
     /// Acquires the lock if the slot is open, and starts an attempt.
     pub(crate) async fn enter_slot(&self, slot: &Slot) -> Result<Entry, Error> {
-        engine::as_one_call(self.check_and_start(slot)).await
+        engine::as_one_call(Box::pin(self.check_and_start(slot))).await
     }
 
     async fn check_and_start(&self, slot: &Slot) -> Result<Entry, Error> {

@@ -173,7 +173,7 @@ impl AllLocks {
 
     #[tracing::instrument(name = "acquire", level = "debug", skip_all, fields(locks = ?self))]
     async fn acquire_with(&self, reentry: Reentry) -> Result<AllGuard, Error> {
-        engine::as_one_call(self.try_and_wait(reentry)).await
+        engine::as_one_call(Box::pin(self.try_and_wait(reentry))).await
     }
 
     async fn try_and_wait(&self, reentry: Reentry) -> Result<AllGuard, Error> {

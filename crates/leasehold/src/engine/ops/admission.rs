@@ -4,7 +4,9 @@
 //! already done for the call, and so would refusing a lock that the work under another lock needs.
 
 use std::cell::Cell;
+use std::pin::Pin;
 
+use futures_util::future::BoxFuture;
 use tokio::task::futures::TaskLocalFuture;
 
 use super::retry::MAX_ATTEMPTS;
@@ -29,12 +31,16 @@ pub(crate) enum Enclosing {
 }
 
 /// Runs a call of several steps. Once the first is admitted, the others precede new calls.
-pub(crate) fn as_one_call<F: Future>(steps: F) -> TaskLocalFuture<Cell<Enclosing>, F> {
+///
+/// The steps are boxed, so that their depth does not count towards the recursion limit of the user's crate.
+pub(crate) fn as_one_call<T>(steps: BoxFuture<'_, T>) -> impl Future<Output = T> {
     ENCLOSING.scope(Cell::new(Enclosing::New), steps)
 }
 
 /// Runs the work under a hold, whose calls precede new ones.
-pub(crate) fn as_work<F: Future>(work: F) -> TaskLocalFuture<Cell<Enclosing>, F> {
+///
+/// It takes a reference, because each wrapper around the work counts towards the recursion limit of the user's crate.
+pub(crate) fn as_work<F: Future>(work: Pin<&mut F>) -> TaskLocalFuture<Cell<Enclosing>, Pin<&mut F>> {
     ENCLOSING.scope(Cell::new(Enclosing::UnderWay), work)
 }
 

@@ -143,7 +143,7 @@ async fn report_holder(crowd: &Crowd, progress: Option<&mut Progress<'_>>) {
         };
         progress.report(&sighting.busy);
     }
-    pending().await
+    pending::<()>().await;
 }
 
 /// Waits until the crowd knows that the lock was busy at the call's limit. The calls that need a reply for that share one.

@@ -3,10 +3,13 @@
 //! If every holder makes such a call, none of them gets a permit. The task alone cannot show this, because one task often
 //! runs many calls of a semaphore side by side, as with `join_all`. So the work records its semaphore while it is polled.
 
+use std::future::poll_fn;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
-use std::pin::pin;
+use std::pin::Pin;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use tokio::task::futures::TaskLocalFuture;
 use tracing::warn;
 
@@ -40,7 +43,7 @@ impl HeldSemaphores {
         self
     }
 
-    pub(super) fn contains(self, keys: &Keys) -> bool {
+    fn contains(self, keys: &Keys) -> bool {
         hash_of_semaphore(keys).is_some_and(|hash| self.0.contains(&hash))
     }
 
@@ -59,14 +62,25 @@ fn hash_of_semaphore(keys: &Keys) -> Option<u32> {
         .then(|| (BuildHasherDefault::<DefaultHasher>::default().hash_one(keys.name()) >> 32) as u32)
 }
 
-/// Runs the wait of a nested call, and warns if it lasts long.
-pub(super) async fn warn_if_slow<F: Future>(context: &Context, keys: &Keys, wait: F) -> F::Output {
-    let mut wait = pin!(wait);
-    tokio::select! {
-        biased;
-        output = &mut wait => return output,
-        () = context.clock.sleep_until(context.now() + WARN_AFTER) => {}
+/// The pending warning of a call. It is empty unless the call is nested.
+pub(super) struct NestedWarning<'a>(Option<BoxFuture<'a, ()>>);
+
+impl<'a> NestedWarning<'a> {
+    pub(super) fn start(context: &'a Context, keys: &'a Keys) -> Self {
+        Self(HeldSemaphores::current().contains(keys).then(|| warn_later(context, keys).boxed()))
     }
+
+    /// Runs `wait`, and logs the warning if it becomes due meanwhile.
+    pub(super) fn during<F: Future>(mut self, mut wait: Pin<&mut F>) -> impl Future<Output = F::Output> {
+        poll_fn(move |task| {
+            self.0.take_if(|warning| warning.as_mut().poll(task).is_ready());
+            wait.as_mut().poll(task)
+        })
+    }
+}
+
+async fn warn_later(context: &Context, keys: &Keys) {
+    context.clock.sleep_until(context.now() + WARN_AFTER).await;
     if context.table().holders.count_warning(keys, context.now()) {
         warn!(
             lock = keys.name(),
@@ -74,5 +88,4 @@ pub(super) async fn warn_if_slow<F: Future>(context: &Context, keys: &Keys, wait
              deadlocks if all holders do so. To re-enter, use `Held::scope`"
         );
     }
-    wait.await
 }

@@ -8,7 +8,7 @@ use super::acquisition::{Accepted, Acquired, Acquisition};
 use super::claim::accept_win;
 use super::inherit;
 use super::local_wait::{self, LocalWait};
-use super::nested_permit::{self, HeldSemaphores};
+use super::nested_permit::NestedWarning;
 use super::queue::{OnWait, Progress, wait_for_turn};
 use super::try_acquire::try_now;
 use crate::engine::context::Context;
@@ -28,28 +28,13 @@ pub(crate) async fn wait(
     // While queued, the owner stores who holds the lock only if a timeout or the callback may report that.
     acquisition.with_pending(|pending| pending.wants_busy = within.is_some() || on_wait.is_some())?;
     let mut progress = on_wait.map(Progress::new).map(Box::new);
-    let is_nested = HeldSemaphores::current().contains(&spec.keys);
-    // The other two cases are boxed, to keep the future of a waiter without a limit small.
-    if is_nested {
-        let call = async {
-            match within {
-                Some(_) => wait_within_limit(&mut acquisition, progress.as_deref_mut()).await,
-                None => wait_without_limit(&mut acquisition, progress.as_deref_mut()).await,
-            }
-        };
-        Box::pin(nested_permit::warn_if_slow(context, &spec.keys, call)).await
-    } else if within.is_some() {
-        Box::pin(wait_within_limit(&mut acquisition, progress.as_deref_mut())).await
-    } else {
-        wait_without_limit(&mut acquisition, progress.as_deref_mut()).await
+    let warning = NestedWarning::start(context, &spec.keys);
+    if within.is_some() {
+        // Boxed, to keep the future of a waiter without a limit small.
+        let mut call = Box::pin(wait_within_limit(&mut acquisition, progress.as_deref_mut()));
+        return warning.during(call.as_mut()).await;
     }
-}
-
-async fn wait_without_limit(
-    acquisition: &mut Acquisition<'_>,
-    progress: Option<&mut Progress<'_>>,
-) -> Result<Acquired, Error> {
-    let acquired = wait_for_hold(acquisition, progress).await?;
+    let acquired = warning.during(pin!(wait_for_hold(&mut acquisition, progress.as_deref_mut()))).await?;
     // `acquired` is `None` only after a time limit, so the fallback is not expected here.
     acquired.ok_or_else(|| acquisition.no_reply_error())
 }

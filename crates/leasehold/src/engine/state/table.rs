@@ -285,12 +285,13 @@ impl Table {
         }
     }
 
-    /// Returns the next waiter that must rejoin this lock's queue because the server has lost it. Waiters that have
+    /// Returns the next waiter that must rejoin this lock's queue, or else its probe. Waiters that have
     /// left or are not idle are dropped from the list. The latter have a result, or a request in flight that can queue
     /// them.
     pub(crate) fn next_requeue(&mut self, keys: &Keys) -> Option<u64> {
         loop {
-            let owner = self.waiters.get_mut(keys)?.requeue.pop()?;
+            let lock = self.waiters.get_mut(keys)?;
+            let owner = lock.requeue.pop().or_else(|| lock.probe.take())?;
             if self.pending(owner).is_some_and(|pending| pending.is_idle()) {
                 return Some(owner);
             }
@@ -300,11 +301,11 @@ impl Table {
     /// Schedules a request for the first queued waiter behind `ticket`. If the server has removed that waiter, the reply
     /// starts a requeue. Returns whether a request was scheduled.
     pub(crate) fn probe_waiter_after(&mut self, keys: &Keys, ticket: Ticket) -> bool {
-        let Some(lock) = self.waiters.get(keys).filter(|lock| lock.requeue.is_empty()) else { return false };
+        let Some(lock) = self.waiters.get(keys) else { return false };
         let is_queued = |owner: &u64| matches!(self.get(*owner), Some(OwnerState::Pending(pending)) if pending.is_queued());
         let later = lock.waiting.range(position(Some(ticket), u64::MAX)..);
         let next = later.map(|(_, owner)| *owner).find(is_queued);
-        self.waiters.get_mut(keys).zip(next).map(|(lock, owner)| lock.requeue.push(owner)).is_some()
+        self.waiters.get_mut(keys).zip(next).map(|(lock, owner)| lock.probe = Some(owner)).is_some()
     }
 
     /// Marks the outcome of all rechecks in flight as unknown, after the recheck task has panicked. Returns the

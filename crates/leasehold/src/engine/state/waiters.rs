@@ -28,8 +28,10 @@ pub(crate) struct AwaitedLock {
     pub(super) waiting: BTreeSet<Position>,
     /// Whether the waiters' callers are running, without which the lock is not rechecked.
     pub(crate) callers: Callers,
-    /// Waiters that must rejoin the queue because the server may have lost them. The oldest is last.
+    /// Waiters that must rejoin the queue because the server has lost them. The oldest is last.
     pub(super) requeue: Vec<u64>,
+    /// A waiter that must repeat its request, to show whether the server has dropped the client's waiters.
+    pub(super) probe: Option<u64>,
     /// The server may have lost some of the waiters: a reply that could have shown this was lost, or a requeue was
     /// interrupted. After the next reply that queues a waiter, all other waiters rejoin the queue.
     pub(crate) queue_uncertain: bool,
@@ -182,9 +184,10 @@ impl Waiters {
         Some(keys)
     }
 
-    /// Returns the locks with a requeue in progress.
+    /// Returns the locks with a requeue in progress or a probe to send.
     pub(crate) fn requeueing(&self) -> Vec<Keys> {
-        let requeueing = self.locks.iter().filter(|(_, lock)| !lock.requeue.is_empty());
+        let requeueing =
+            self.locks.iter().filter(|(_, lock)| !lock.requeue.is_empty() || lock.probe.is_some());
         requeueing.map(|(keys, _)| keys.clone()).collect::<BTreeSet<_>>().into_iter().collect()
     }
 

@@ -25,8 +25,8 @@ const CAPACITY: u32 = 500;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Wait {
-    MaxWait,
-    NoWait,
+    TimeLimit,
+    Never,
     /// A timeout covers the wait and the work.
     Timeout,
 }
@@ -78,8 +78,8 @@ impl Shop {
 
     async fn order(self, lock: Lock) {
         let (lock, dropped_after) = match self.wait {
-            Wait::MaxWait => (lock.max_wait(LIMIT), Duration::MAX),
-            Wait::NoWait => (lock.no_wait(), Duration::MAX),
+            Wait::TimeLimit => (lock.max_wait(LIMIT), Duration::MAX),
+            Wait::Never => (lock.no_wait(), Duration::MAX),
             Wait::Timeout => (lock, LIMIT),
         };
         let run = lock.run(async |_| {

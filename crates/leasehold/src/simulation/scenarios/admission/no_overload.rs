@@ -58,7 +58,7 @@ fn futures_that_are_not_polled_do_not_keep_the_window_full() {
 #[test]
 fn a_server_that_is_farther_away_after_a_failover_gets_the_full_rate() {
     Scene::run(Layout::Sentinel, async |mut scene| {
-        let shop = Shop::open(&scene, 1, Wait::MaxWait).await;
+        let shop = Shop::open(&scene, 1, Wait::TimeLimit).await;
         let sell = async {
             shop.sell(1_000, SECOND * 2).await;
             shop.sell(1_000, SECOND).await
@@ -77,7 +77,7 @@ fn a_server_that_is_farther_away_after_a_failover_gets_the_full_rate() {
 #[test]
 fn a_link_that_becomes_slower_refuses_no_call() {
     Scene::run(Layout::Standalone, async |scene| {
-        let shop = Shop::open(&scene, 1, Wait::MaxWait).await;
+        let shop = Shop::open(&scene, 1, Wait::TimeLimit).await;
         shop.sell(1_000, ms(200)).await;
         scene.world.network().latency = 30..=30;
         shop.sell(1_000, SECOND * 2).await;

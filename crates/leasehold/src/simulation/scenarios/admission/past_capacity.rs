@@ -22,7 +22,7 @@ async fn during_overload<T>(shop: &Shop, test: impl Future<Output = T>) -> T {
 #[test]
 fn an_overloaded_service_keeps_finishing_work() {
     let cases =
-        [(Wait::Timeout, FIVEFOLD, 1), (Wait::MaxWait, CAPACITY * 3, 4), (Wait::NoWait, CAPACITY * 3, 2)];
+        [(Wait::Timeout, FIVEFOLD, 1), (Wait::TimeLimit, CAPACITY * 3, 4), (Wait::Never, CAPACITY * 3, 2)];
     for (wait, rate, seconds) in test_size::sample(cases, 3) {
         Scene::run(Layout::Standalone, async |scene| {
             slow_down_servers(&scene);
@@ -89,7 +89,7 @@ fn other_work_of_an_overloaded_client_is_still_served() {
 fn a_hot_name_does_not_starve_the_other_names() {
     Scene::run(Layout::Standalone, async |scene| {
         slow_down_servers(&scene);
-        let shop = Shop::open(&scene, 1, Wait::NoWait).await;
+        let shop = Shop::open(&scene, 1, Wait::Never).await;
         let client = shop.peers[0].client();
         let hot = async {
             shop.sell_with(FIVEFOLD, SECOND * 3, |_| "hot".to_owned()).await;

@@ -11,7 +11,8 @@ const RATE: u32 = CAPACITY * 4 / 5;
 /// The orders are on one shard of a cluster, where they cannot share a batch.
 #[test]
 fn a_service_returns_to_its_full_rate_after_a_stall() {
-    for (clients, wait) in test_size::sample([(4, Wait::MaxWait), (4, Wait::Timeout), (20, Wait::MaxWait)], 3)
+    for (clients, wait) in
+        test_size::sample([(4, Wait::TimeLimit), (4, Wait::Timeout), (20, Wait::TimeLimit)], 3)
     {
         Scene::run(Layout::Cluster, async |scene| {
             slow_down_servers(&scene);
@@ -39,7 +40,7 @@ fn a_service_returns_to_its_full_rate_after_a_stall() {
 /// A cluster has no batches of different names, so each call is one script call.
 #[test]
 fn a_stalled_server_gets_a_bounded_number_of_requests_however_the_calls_end() {
-    for wait in [Wait::MaxWait, Wait::NoWait, Wait::Timeout] {
+    for wait in [Wait::TimeLimit, Wait::Never, Wait::Timeout] {
         Scene::run(Layout::Cluster, async |scene| {
             let shop = Shop::open(&scene, 1, wait).await;
             shop.sell(100, SECOND).await;
@@ -55,7 +56,7 @@ fn a_stalled_server_gets_a_bounded_number_of_requests_however_the_calls_end() {
 #[test]
 fn a_call_that_was_never_sent_reports_overload_and_costs_nothing() {
     Scene::run(Layout::Standalone, async |scene| {
-        let shop = Shop::open(&scene, 1, Wait::MaxWait).await;
+        let shop = Shop::open(&scene, 1, Wait::TimeLimit).await;
         let client = shop.peers[0].client();
         scene.world.network().machines[0].is_frozen = true;
         shop.sell(100, ms(400)).await;
@@ -86,7 +87,7 @@ fn a_call_that_was_never_sent_reports_overload_and_costs_nothing() {
 #[test]
 fn waiting_for_room_uses_up_no_lease() {
     Scene::run(Layout::Standalone, async |scene| {
-        let shop = Shop::open(&scene, 1, Wait::MaxWait).await;
+        let shop = Shop::open(&scene, 1, Wait::TimeLimit).await;
         scene.world.network().machines[0].is_frozen = true;
         shop.sell(100, ms(400)).await;
         let lock = shop.peers[0].client().lock("a").unwrap().fixed(SECOND * 5).unwrap();
@@ -103,12 +104,12 @@ fn waiting_for_room_uses_up_no_lease() {
 #[test]
 fn closing_ends_the_calls_that_wait_for_room() {
     Scene::run(Layout::Standalone, async |scene| {
-        let shop = Shop::open(&scene, 1, Wait::MaxWait).await;
+        let shop = Shop::open(&scene, 1, Wait::TimeLimit).await;
         let client = shop.peers[0].client();
         scene.world.network().machines[0].is_frozen = true;
         shop.sell(100, ms(400)).await;
         let lock = client.lock("a").unwrap();
-        let (result, _) = tokio::join!(biased; timeout(ms(1), lock.acquire()), client.close_within(SECOND));
+        let (result, ()) = tokio::join!(biased; timeout(ms(1), lock.acquire()), client.close_within(SECOND));
         assert_eq!(result.unwrap().unwrap_err().kind(), ErrorKind::Closed);
     });
 }
@@ -118,7 +119,7 @@ fn the_other_shards_keep_their_rate_beside_a_stalled_one() {
     Scene::run(Layout::Cluster, async |scene| {
         let shop = Shop::open(&scene, 1, Wait::Timeout).await;
         let [stalled, healthy] = [0, 1]
-            .map(|shard| (0..).find(|tag| scene.deployment.shard_of(&format!("{tag}")) == shard).unwrap());
+            .map(|shard| (0..100).find(|tag| scene.deployment.shard_of(&format!("{tag}")) == shard).unwrap());
         let name = |order| format!("{{{}}}{order}", if order % 2 == 0 { stalled } else { healthy });
         shop.sell_with(1_000, ms(200), name).await;
         scene.world.network().machines[scene.deployment.primaries()[0]].is_frozen = true;
@@ -133,7 +134,7 @@ fn a_quorum_keeps_its_rate_beside_a_stalled_server() {
     // Server 0 is the leader, whose reply each call awaits until its timeout.
     for (stalled, delay) in [(2, Duration::ZERO), (0, SECOND * 3)] {
         Scene::run(Layout::Quorum(3), async |scene| {
-            let shop = Shop::open(&scene, 1, Wait::NoWait).await;
+            let shop = Shop::open(&scene, 1, Wait::Never).await;
             shop.sell(200, ms(200)).await;
             scene.world.network().machines[stalled].is_frozen = true;
             shop.sell(200, delay).await;

@@ -111,7 +111,7 @@ impl Sale {
 
     async fn call(self, peer: Peer, number: u32, results: SharedResults) {
         let limit = match self.wait {
-            Wait::OwnOptions => self.limit - self.limit * (number % 10) / 20,
+            Wait::OwnOptions => self.limit * (20 - number % 10) / 20,
             Wait::Timeout => Duration::MAX,
             Wait::TimeLimit | Wait::MaxWaiters(_) => self.limit,
         };
@@ -196,7 +196,7 @@ fn count_commands(scene: &Scene, peers: &[Peer]) -> Arc<AtomicUsize> {
 
 /// Returns the length of the server's queue.
 async fn waiters(peer: &Peer) -> u64 {
-    peer.client().lock(NAME).unwrap().inspect().await.unwrap().held().map_or(0, |held| held.waiters())
+    peer.client().lock(NAME).unwrap().inspect().await.unwrap().held().map_or(0, crate::SeenHold::waiters)
 }
 
 /// Waits for the last calls, and checks the history and what the server has left.

@@ -67,6 +67,26 @@ fn only_a_long_queue_drops_the_waiters_and_their_client_rejoins_in_order() {
     }
 }
 
+/// All of the first five waiters miss their grants, and ask again at the same time.
+#[test]
+fn a_resumed_client_uses_all_permits_at_once_although_its_waiters_were_dropped() {
+    for max_latency in 1..=6 {
+        Rig::run(async |rig| {
+            let holder = hold(&permits(&rig.lock, 5, 5)).await;
+            let (process, client) = rig.other().await;
+            let served = start_calls(&process, &permits(&client.lock("a").unwrap(), 1, 5), 100).await;
+            Failure::Frozen.hit(&process).await;
+            release(holder).await;
+            sleep(CLAIM_TIME + SECOND).await;
+            release(hold(&permits(&rig.lock, 1, 5)).await).await;
+            rig.world.network().latency = 1..=max_latency;
+            resume(&process).await;
+            sleep(ms(800)).await;
+            assert_eq!(served.lock().len(), 100);
+        });
+    }
+}
+
 /// Live waiters always come first, so the frozen client never misses a grant.
 #[test]
 fn a_long_queue_drops_a_frozen_client_that_has_missed_its_deadline() {

@@ -56,8 +56,7 @@ fn a_lock_with_a_live_waiter_is_not_unused_for_longer_than_promised() {
             let instances = [rig.other().await, rig.other().await, rig.other().await];
             let dead_count = rng.choice([1, 10, 100]).unwrap();
             // The first instance fails. Its callers are mixed with the others in the queue.
-            let mut callers: Vec<_> = repeat(0)
-                .take(dead_count)
+            let mut callers: Vec<_> = std::iter::repeat_n(0, dead_count)
                 .chain([1, 1, 2])
                 .map(|index| (index, *rng.choice(kinds).unwrap()))
                 .collect();
