@@ -51,6 +51,7 @@ impl HeldSemaphores {
         HELD.scope(self, work)
     }
 
+    #[cfg(feature = "blocking")]
     pub(crate) fn sync_scope<T>(self, work: impl FnOnce() -> T) -> T {
         HELD.sync_scope(self, work)
     }

@@ -216,21 +216,9 @@ async fn scan_over_dead_clients_is_bounded() {
         admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
     }
     let (waiter, _) = b.enqueue(&keys).await;
-    // The waiter is beyond the scan limit of 512. The release grants nothing and a try-acquire gets `Undecided`, but
-    // the waiter's own recheck gets the lock.
-    a.release(&keys, owner).await;
-    assert_eq!(admin_call(&mut admin, &["EXISTS", keys.name()]).await.int(), 0);
-    let fresh = a.new_owner();
-    let reply = a.acquire(&keys, fresh, Mode::Try).await.unwrap();
-    let AcquireReply::Busy(seen) = reply.body else { panic!("{:?}", reply.body) };
-    assert_eq!(seen.remaining, crate::types::Remaining::Undecided);
-    assert!(expect_held(&b.acquire(&keys, waiter, Mode::Wait(None)).await.unwrap()).2);
-    b.release(&keys, waiter).await;
-    // Within the limit, dead clients have no effect.
-    admin_call(&mut admin, &["ZREMRANGEBYRANK", &keys.queue().concat(), "0", "399"]).await;
-    let owner = b.new_owner();
-    assert!(!expect_held(&b.acquire(&keys, owner, Mode::Try).await.unwrap()).2);
-    let (waiter, _) = b.enqueue(&keys).await;
-    let grant = single_grant(b.release(&keys, owner).await).unwrap();
-    assert_eq!(grant.owner, waiter);
+    // The waiter is beyond the scan limit of 512 clients, so the hand-over takes a second call.
+    assert!(a.release(&keys, owner).await.more_to_grant);
+    assert_eq!(admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 701 - 512);
+    let unused = b.new_owner();
+    assert_eq!(single_grant(b.release(&keys, unused).await).unwrap().owner, waiter);
 }

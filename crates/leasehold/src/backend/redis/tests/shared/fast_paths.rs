@@ -89,7 +89,13 @@ impl Run<'_> {
             };
             let request = Release { keys, target, tombstone, min_hold: Duration::ZERO };
             let reply = client.server.release(request, TIMEOUT).await;
-            format!("{:?}", reply.unwrap().body)
+            match reply.unwrap().body {
+                // `already_released` is left out, because it depends on the tombstone.
+                ReleaseReply::NotHeld { found, queued, .. } => {
+                    format!("not held: {found:?}, queued: {queued}")
+                }
+                released => format!("{released:?}"),
+            }
         };
         join(join_all(others.iter().map(|filler| release(client, filler))), request).await.1
     }

@@ -1,7 +1,7 @@
 //! The order in which waiters are granted their shares, and how they are notified.
 
 use super::*;
-use crate::types::{Busy, Remaining};
+use crate::types::Busy;
 
 #[tokio::test]
 async fn unsubscribed_waiter_is_skipped_until_it_rechecks() {
@@ -223,18 +223,11 @@ async fn scan_over_dead_clients_is_bounded() {
         admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
     }
     let (waiter, _) = b.enqueue_share(&keys, Share::READER).await;
-    let released = a.release(&keys, owner).await;
-    assert!(!released.more_to_grant, "another call would repeat the same scan");
-    let fresh = a.new_owner();
-    let reply = a.acquire_share(&keys, fresh, Share::READER, Mode::Try).await.unwrap();
-    let AcquireReply::Busy(Busy { remaining, .. }) = reply.body else { panic!("{:?}", reply.body) };
-    assert_eq!(remaining, Remaining::Undecided);
-    let reply = b.acquire_share(&keys, waiter, Share::READER, Mode::Wait(None)).await.unwrap();
-    assert!(expect_held(&reply).2);
-    // Within the scan limit, dead clients have no effect.
-    admin_call(&mut admin, &["ZREMRANGEBYRANK", &keys.queue().concat(), "0", "399"]).await;
-    let reply = a.acquire_share(&keys, fresh, Share::READER, Mode::Try).await.unwrap();
-    assert!(!expect_held(&reply).2);
+    // The waiter is beyond the scan limit of 512 clients, so the hand-over takes a second call.
+    assert!(a.release(&keys, owner).await.more_to_grant);
+    assert_eq!(admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 701 - 512);
+    let unused = b.new_owner();
+    assert_eq!(b.release(&keys, unused).await.grants[0].owner, waiter);
 }
 
 #[tokio::test]
