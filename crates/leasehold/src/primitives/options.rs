@@ -181,7 +181,7 @@ impl Lock {
     /// [`max_wait`](Self::max_wait) a busy error that has [`is_queue_full`](Busy::is_queue_full) set.
     /// Queued waiters keep their positions. Waiters of disconnected clients do not count, but in a queue of more than 32
     /// the server finds them by sampling, and can miss a few. Calls that wait in the client for an
-    /// [overloaded](Self::max_wait#overload) lock count too, by an estimate.
+    /// [overloaded](Self::max_wait) lock count too, by an estimate.
     ///
     /// # Errors
     ///

@@ -94,7 +94,7 @@ impl Run<'_> {
                 ReleaseReply::NotHeld { found, queued, .. } => {
                     format!("not held: {found:?}, queued: {queued}")
                 }
-                released => format!("{released:?}"),
+                released @ ReleaseReply::Released { .. } => format!("{released:?}"),
             }
         };
         join(join_all(others.iter().map(|filler| release(client, filler))), request).await.1
