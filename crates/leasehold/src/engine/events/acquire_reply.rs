@@ -150,11 +150,7 @@ impl AcquireCall {
         let was_uncertain = is_queued
             && table.waiters.get_mut(keys).is_some_and(|lock| std::mem::take(&mut lock.queue_uncertain));
         let waker = table.pending(owner).and_then(|pending| pending.waker.take());
-        let crowd = table.pending(owner).and_then(|pending| {
-            let crowd = pending.crowd.clone()?;
-            crowd.state().note_reply(pending, !self.was_queued);
-            Some(crowd)
-        });
+        let crowd = table.pending(owner).and_then(|pending| pending.report_to_crowd(!self.was_queued));
         // The woken task locks the table, and so do the handlers below.
         drop(table);
         if let Some(waker) = waker {

@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use tokio::task::futures::TaskLocalFuture;
 
 use super::retry::MAX_ATTEMPTS;
-use crate::backend::api::{Admit, BackendError, Priority};
+use crate::backend::api::{Admit, BackendError, BackendErrorKind, Priority};
 use crate::base::{Arrival, Moment, metrics};
 use crate::engine::context::Context;
 use crate::engine::state::Spec;
@@ -122,13 +122,24 @@ impl<'a> Entry<'a> {
         let may_give_up = !self.is_admitted && self.gives_up_at != Moment::NEVER;
         tokio::select! {
             biased;
-            result = context.backend.admit(Admit { keys: &spec.keys, priority, arrival }) => result?,
+            result = context.backend.admit(Admit { keys: &spec.keys, priority, arrival }) => {
+                result.map_err(|error| self.describe_refusal(error))?;
+            }
             () = context.clock.sleep_until(self.gives_up_at), if may_give_up => {
                 return Err(BackendError::overloaded(&context.backend.address_of(&spec.keys)));
             }
         }
         self.note_admitted();
         Ok(())
+    }
+
+    /// A call that has already sent a request reports that the server is late, and not that it has sent nothing.
+    fn describe_refusal(&self, error: BackendError) -> BackendError {
+        if !self.is_admitted || error.kind != BackendErrorKind::TimedOut {
+            return error;
+        }
+        let server = self.context.backend.address_of(&self.spec.keys);
+        BackendError { may_have_run: false, ..BackendError::timed_out(&server) }
     }
 
     pub(super) fn note_admitted(&mut self) {

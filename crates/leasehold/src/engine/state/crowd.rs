@@ -9,8 +9,8 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 
 use super::delegate_limit::DelegateLimit;
-use super::pending::{PendingAcquire, Sighting};
 use super::pressure::{LONG_QUEUE, Pressure, Unserved};
+use super::sighting::Sighting;
 use super::spec::Spec;
 use crate::backend::api::BackendError;
 use crate::base::{Arrival, LocalQueue, Moment};
@@ -204,13 +204,14 @@ impl CrowdState {
         if self.delegates == 0 { std::mem::take(&mut self.calls) } else { Calls::default() }
     }
 
-    /// Records the result of a request of `delegate`. `has_joined` means that it was not queued before that request.
-    pub(crate) fn note_reply(&mut self, delegate: &PendingAcquire, has_joined: bool) {
+    /// Records that a delegate's request has ended.
+    pub(super) fn note_result(&mut self, error: Option<Box<BackendError>>) {
         self.blocked_until = Moment::default();
-        self.error.clone_from(&delegate.error);
-        let Some(sighting) = delegate.sighting.as_deref().filter(|_| delegate.error.is_none()) else {
-            return;
-        };
+        self.error = error;
+    }
+
+    /// Records what the reply to a delegate has shown. `has_joined` means that it was not queued before that request.
+    pub(super) fn note_sighting(&mut self, sighting: &Sighting, is_queued: bool, has_joined: bool) {
         let Sighting { busy, at } = sighting;
         if let Some(place) = busy.place.filter(|_| has_joined) {
             self.queue_length = place;
@@ -219,7 +220,7 @@ impl CrowdState {
         // Every release hands the lock over, so it becomes free only if a lease expires. The reply shows the current
         // holder's lease, and a later holder's lasts at least a claim time. Another library's release makes no hand-over.
         if let Remaining::For(remaining) = busy.remaining
-            && delegate.is_queued()
+            && is_queued
             && !busy.is_foreign()
         {
             self.blocked_until = *at + remaining.min(lease::claim_time(self.spec.lease));

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::cleanup_queue::ReleaseJob;
 use super::crowd::Crowd;
+use super::sighting::Sighting;
 use super::spec::Spec;
 use crate::backend::api::{BackendError, LastContact, Ticket};
 use crate::base::{Moment, OwnerId};
@@ -65,13 +66,6 @@ enum Membership {
     Waiter,
     /// The server has reported the owner as queued, and no grant has arrived since.
     Queued,
-}
-
-/// What a reply has shown of the holder, and the earliest moment that it can describe.
-#[derive(Clone)]
-pub(crate) struct Sighting {
-    pub(crate) busy: Busy,
-    pub(crate) at: Moment,
 }
 
 /// Why a request is sent.
@@ -236,6 +230,17 @@ impl PendingAcquire {
         });
         let busy = busy.with_lock(self.spec.keys.full_name());
         self.sighting = (!is_own).then(|| Box::new(Sighting { busy, at: sent }));
+    }
+
+    /// If this owner is a delegate, tells its crowd the result of its latest request, and returns that crowd.
+    pub(crate) fn report_to_crowd(&self, has_joined: bool) -> Option<Arc<Crowd>> {
+        let crowd = self.crowd.as_ref()?;
+        let mut state = crowd.state();
+        state.note_result(self.error.clone());
+        if let Some(sighting) = self.sighting.as_deref().filter(|_| self.error.is_none()) {
+            state.note_sighting(sighting, self.is_queued(), has_joined);
+        }
+        Some(crowd.clone())
     }
 
     /// Whether this owner has no ticket, no error and nothing on the server, as before its first request.
