@@ -46,6 +46,16 @@ jobs:
           --skip only_other_nodes_can_report_that_a_working_primary_was_replaced
           --skip random_patterns_match_as_on_a_server
 
+  lint:
+    name: Clippy and rustfmt
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install stable --profile minimal --component clippy,rustfmt && rustup default stable
+      - run: cargo fmt --all -- --check
+      - run: cargo clippy --workspace --all-targets --all-features -- -D warnings
+
   advisories:
     name: Security advisories
     runs-on: ubuntu-24.04

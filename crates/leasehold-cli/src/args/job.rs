@@ -67,8 +67,8 @@ pub(crate) struct JobOptions {
     /// How long processes may outlive the job
     ///
     /// Processes that outlive the job's main process keep the lock for this long. They are then terminated, with a
-    /// warning that -q does not hide. The limit does not apply if `leasehold stop` has ended the job. Use 0s for a job
-    /// that leaves a helper such as ssh-agent behind, and -o for one that starts a daemon.
+    /// warning that -q does not hide. The limit does not apply if `leasehold stop` has ended the job. Use 0s, which
+    /// prints no warning, for a job that leaves a helper such as ssh-agent behind. Use -o for one that starts a daemon.
     ///
     /// The job's result is still that of its main process. Under `run`, Ctrl-C ends the wait with exit code 130.
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1m", help_heading = "Job")]

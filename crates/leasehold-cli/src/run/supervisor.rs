@@ -294,6 +294,10 @@ impl Supervisor<'_> {
             Cause::MaxHold => {
                 warn!(lock = name, "the job has held {name} for the --max-hold time; terminating it");
             }
+            // With `--linger 0s`, the user expects such processes, and has asked to end them.
+            Cause::LeftoverProcesses if self.plan.linger.is_zero() => {
+                self.summary.leftovers_terminated = true
+            }
             Cause::LeftoverProcesses => {
                 self.summary.leftovers_terminated = true;
                 warn!(

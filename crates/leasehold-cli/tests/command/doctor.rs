@@ -109,6 +109,9 @@ async fn mentions_the_default_user_if_a_restart_may_need_its_permissions() {
         (&[][..], "warn: is restricted"),
         (&["+@all"], "warn: is restricted"),
         (&["~*", "+@all", "-@write"], "warn: is restricted"),
+        (&["~*", "+@all", "-hset"], "warn: is restricted"),
+        (&["~*", "+@all", "-flushall"], "ok: can replay the append-only file"),
+        (&["~*", "+@all", "-@dangerous"], "ok: can replay the append-only file"),
         (&["~*", "&*", "+@all"], "ok: can replay the append-only file"),
     ] {
         let command = [&["ACL", "SETUSER", "default", "reset"][..], rules].concat();

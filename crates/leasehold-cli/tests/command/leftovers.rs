@@ -37,6 +37,15 @@ async fn leftovers_are_terminated_with_a_warning_after_the_linger_time() {
     assert!(job_processes(owner).is_empty());
 }
 
+#[tokio::test]
+async fn leftovers_are_terminated_silently_without_a_linger_time() {
+    let server = Server::start().await;
+    let arguments = ["-q", "run", "a", "--linger", "0s", "-c", "echo $LOCK_HOLDER; sleep 600 &"];
+    let output = execute(&mut leasehold(&server, &arguments)).await;
+    assert_eq!((output.code, &*output.err), (Some(0), ""), "{output:?}");
+    assert!(job_processes(output.out.trim()).is_empty());
+}
+
 /// dash reads the `job &> log` of bash as `job & > log`, which this line spells out for every `sh`.
 #[tokio::test]
 async fn terminating_a_job_that_sh_started_in_the_background_is_reported_with_quiet() {

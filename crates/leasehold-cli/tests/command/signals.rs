@@ -116,7 +116,7 @@ async fn lock_is_released_if_the_supervisor_is_killed_during_termination() {
     let leaves_children = format!("sh -c '{STUBBORN_JOB}' & sleep 600 & wait");
     let check = async |name, options: &[&str], job, expected| {
         let lock = client.lock(name).unwrap();
-        let mut arguments = vec!["run", name, "--linger", "0s", "-k", "2s", "-c", job];
+        let mut arguments = vec!["run", name, "--linger", "1ms", "-k", "2s", "-c", job];
         arguments.extend(options);
         let mut run = leasehold(&server, &arguments).spawn().unwrap();
         if options.is_empty() {
