@@ -296,7 +296,7 @@ impl Supervisor<'_> {
             }
             // With `--linger 0s`, the user expects such processes, and has asked to end them.
             Cause::LeftoverProcesses if self.plan.linger.is_zero() => {
-                self.summary.leftovers_terminated = true
+                self.summary.leftovers_terminated = true;
             }
             Cause::LeftoverProcesses => {
                 self.summary.leftovers_terminated = true;

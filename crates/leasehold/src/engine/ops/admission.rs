@@ -93,7 +93,7 @@ impl<'a> Entry<'a> {
         let timeout = self.context.settings.command_timeout;
         let Some(reconnect) = self.context.backend.ready(&self.spec.keys, timeout) else { return Ok(()) };
         self.has_waited = true;
-        reconnect.await
+        reconnect.await.map_err(|error| self.describe_refusal(error))
     }
 
     /// Returns `true` if the window has room, in which case the caller must send its request at once.
