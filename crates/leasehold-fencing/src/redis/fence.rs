@@ -295,6 +295,13 @@ impl RedisClaim {
         self.parse_reply(reply.await.map_err(FenceError::Store)?)
     }
 
+    /// Decodes the reply of `fenced.lua`, and returns the command's reply and the claim ID.
+    ///
+    /// ```text
+    /// ok      reply claim_id
+    /// refused sequence holder
+    /// forgotten | other | broken
+    /// ```
     fn parse_reply(&self, reply: Value) -> Result<(Value, Arc<str>), FenceError<Error>> {
         let mut fields = reply.into_array().into_iter();
         let tag = fields.next().and_then(Value::into_string).unwrap_or_default();

@@ -1,4 +1,4 @@
--- Checks a token against the mark and runs one command atomically.
+-- Checks a token against the mark and runs one command atomically. `RedisClaim::run` in fence.rs calls it.
 --
 -- KEYS[1]   the mark
 -- KEYS[2..] the command's keys, declared for cluster routing and ACL checks
@@ -19,12 +19,14 @@
 
 --@include mark
 
+local COMMAND_START = 7
+local mark_key, may_claim, ttl = KEYS[1], ARGV[4] ~= 'hold', ARGV[5]
 local token = {sequence = ARGV[1], holder = ARGV[2], resource = ARGV[3], claim_id = ARGV[6]}
-local claim_id, rejection = check_token(KEYS[1], token, ARGV[4] ~= 'hold', ARGV[5])
+local claim_id, rejection = check_token(mark_key, token, may_claim, ttl)
 if rejection then
   return rejection
 end
-if not ARGV[7] then
+if not ARGV[COMMAND_START] then
   return {'ok', false, claim_id}
 end
-return {'ok', redis.call(unpack(ARGV, 7)), claim_id}
+return {'ok', redis.call(unpack(ARGV, COMMAND_START)), claim_id}

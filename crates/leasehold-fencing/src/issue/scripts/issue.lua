@@ -1,4 +1,4 @@
--- Issues a token.
+-- Issues a token. `Issuer::issue` in issue/issuer.rs calls it.
 --
 -- KEYS[1]  the counter
 -- ARGV[1]  how long to keep the counter in milliseconds, or '0' for plain numbering

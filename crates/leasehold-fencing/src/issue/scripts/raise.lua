@@ -1,4 +1,4 @@
--- Raises the counter.
+-- Raises the counter. `Issuer::raise` in issue/issuer.rs calls it.
 --
 -- KEYS[1]  the counter
 -- ARGV[1]  how long to keep the counter in milliseconds, or '0' for plain numbering

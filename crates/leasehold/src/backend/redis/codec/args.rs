@@ -29,6 +29,7 @@ impl Args {
 
     /// Starts a call with one key of any bytes.
     pub(super) fn with_raw_key(key: &[u8]) -> Self {
+        // `finish` replaces the empty key.
         Self { raw_key: Some(Bytes::copy_from_slice(key)), ..Self::new(1).arg("") }
     }
 
@@ -87,8 +88,8 @@ impl Args {
         let mut start = 0;
         let args = self.ends.into_iter().map(|end| buffer.slice(std::mem::replace(&mut start, end)..end));
         let mut all: Vec<_> = std::iter::once(script).chain(args).collect();
-        if let Some(key) = self.raw_key {
-            all[2] = key;
+        if let (Some(key), [_script, _key_count, first_key, ..]) = (self.raw_key, &mut *all) {
+            *first_key = key;
         }
         all
     }

@@ -13,12 +13,15 @@ pub(crate) fn slot(keys: &Keys) -> usize {
     fred::util::redis_keyslot(keys.name().as_bytes()).into()
 }
 
-/// Returns the redirection in an error reply.
+/// Returns the redirection in an error reply, such as `MOVED <slot> <address>`.
 pub(super) fn redirect(reply: &str) -> Option<Redirect> {
     let mut words = reply.split(' ');
-    match words.next()? {
-        "MOVED" => words.nth(1).map(|address| Redirect::Moved(address.into())),
-        "ASK" => words.nth(1).map(|address| Redirect::Ask(address.into())),
+    let code = words.next()?;
+    let _slot = words.next();
+    let address = words.next();
+    match code {
+        "MOVED" => Some(Redirect::Moved(address?.into())),
+        "ASK" => Some(Redirect::Ask(address?.into())),
         "TRYAGAIN" => Some(Redirect::TryAgain),
         "CROSSSLOT" => Some(Redirect::CrossSlot),
         _ => None,
@@ -40,23 +43,30 @@ pub(crate) fn slot_ranges(reply: Value) -> Result<Vec<SlotRange>> {
     ranges.ok_or_else(|| BackendError::unexpected_reply("CLUSTER SLOTS"))
 }
 
+/// Decodes `[first slot, last slot, primary, replica...]`. [`node`] has the format of a primary or replica.
 fn slot_range(entry: Value) -> Option<SlotRange> {
     let mut fields = array(entry)?.into_iter();
     let mut slot = || fields.next()?.as_usize().filter(|slot| *slot < SLOTS);
     let slots = slot()?..=slot()?;
     let primary = fields.next()?;
-    let primary_id = array(primary.clone())?.get(2).and_then(Value::as_string);
+    let primary_id = match array(primary.clone())?.as_slice() {
+        [_host, _port, id, ..] => id.as_string(),
+        _ => None,
+    };
     let nodes = std::iter::once(node(primary)?).chain(fields.filter_map(node)).collect();
     Some(SlotRange { slots, nodes, primary_id })
 }
 
+/// Decodes the address in `[host, port, node ID, metadata]`. The last two fields are optional.
 fn node(entry: Value) -> Option<(String, u16)> {
     let mut fields = array(entry)?.into_iter();
     let mut host = fields.next()?.into_string().unwrap_or_default();
     let port = fields.next()?.as_u64()?.try_into().ok()?;
+    let _id = fields.next();
+    let metadata = fields.next();
     if host == "?" {
         // The cluster announces host names, and this node has none.
-        host = fields.nth(1).and_then(|metadata| field(metadata, "ip")).unwrap_or_default();
+        host = metadata.and_then(|metadata| field(metadata, "ip")).unwrap_or_default();
     }
     Some((host, port))
 }
@@ -77,7 +87,9 @@ pub(crate) fn migration_commands(statistics: &str) -> u64 {
 /// Returns the value of `name` in a list of alternating names and values.
 pub(crate) fn field(list: Value, name: &str) -> Option<String> {
     let list = array(list)?;
-    list.chunks_exact(2).find(|pair| pair[0].as_str().is_some_and(|key| key == name))?[1].as_string()
+    let (pairs, _) = list.as_chunks();
+    let [_, value] = pairs.iter().find(|[key, _]| key.as_str().is_some_and(|key| key == name))?;
+    value.as_string()
 }
 
 pub(crate) fn array(value: Value) -> Option<Vec<Value>> {

@@ -1,4 +1,4 @@
-//! Encodes the request to read a key of any kind, and decodes its reply. `scripts/lock/describe.lua` has the format.
+//! Encodes the request to read a key of any kind, and decodes its reply. `lock/describe.lua` has the format.
 
 use fred::types::Value;
 
@@ -25,6 +25,14 @@ pub(crate) enum Record {
     Redisson(SeenForeign),
 }
 
+/// Decodes `now remaining queued waiters redisson_waiters contents`. The list `contents` is empty if the key is
+/// absent, and otherwise one of:
+///
+/// ```text
+/// ours | resting  owner metadata who v<value>
+/// shared          kind, then the fields that SharedRecord::new reads
+/// foreign         type preview fingerprint mode hash
+/// ```
 pub(crate) fn reply(value: Value) -> Result<(Inspection, Option<Record>)> {
     let mut fields = Fields::new(value)?;
     let at = ServerTime(fields.number()?);
@@ -39,8 +47,7 @@ pub(crate) fn reply(value: Value) -> Result<(Inspection, Option<Record>)> {
     let contents = match &*tag {
         "" => Contents::Lock(Seen::Free { waiters: queue_len }),
         "ours" | "resting" => {
-            let owner = fields.string()?;
-            let hold = fields.seen_hold(&owner, at, remaining, queue_len)?;
+            let hold = fields.seen_hold(at, remaining, queue_len)?;
             leader_value = fields.string()?.strip_prefix('v').map(str::to_owned);
             Contents::Lock(if tag == "ours" { Seen::Held(hold) } else { Seen::Resting(hold) })
         }
@@ -77,13 +84,15 @@ pub(crate) fn reply(value: Value) -> Result<(Inspection, Option<Record>)> {
     Ok((inspection, record))
 }
 
+/// Reads a list `owner ticket kind share who` for each waiter.
+///
 /// Omits the waiters of a kind that a later version has added.
 fn waiters(mut list: Fields, at: ServerTime) -> Result<Vec<SeenWaiter>> {
     let mut waiters = Vec::new();
     while list.len() > 0 {
         let mut fields = list.list()?;
-        // A ticket is the time at which the waiter joined the queue.
         let owner = fields.string()?.to_string();
+        // A ticket is the time at which the waiter joined the queue.
         let waited = at.since(ServerTime(fields.number()?));
         let kind = Kind::of_letter(&fields.string()?);
         let share = fields.number()?;
@@ -101,7 +110,8 @@ pub(crate) fn foreign(value: SeenForeign, mut hash: Hash) -> Contents {
     if mode.is_none() && value.kind == "hash" {
         // The preview of a hash consists of `field=value` pairs.
         let owner = |pair: &str| {
-            Some(pair.split_once('=').filter(|(_, count)| count.parse::<u64>().is_ok())?.0.to_owned())
+            let (owner, count) = pair.split_once('=')?;
+            count.parse::<u64>().is_ok().then(|| owner.to_owned())
         };
         owners = value.preview.split(' ').map(owner).collect::<Option<_>>().unwrap_or_default();
     }

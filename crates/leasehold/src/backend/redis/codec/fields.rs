@@ -8,7 +8,7 @@ use percent_encoding::percent_decode_str;
 
 use crate::backend::api::{BackendError, Found, Ownership, Result, ServerTime};
 use crate::types::ClientHolder;
-use crate::types::{Holder, Remaining, SeenHold};
+use crate::types::{Busy, Holder, Remaining, SeenHold};
 
 /// The remaining fields of an array reply.
 pub(super) struct Fields(std::vec::IntoIter<Value>);
@@ -63,6 +63,7 @@ impl Fields {
         Ok(Duration::from_millis(u64::try_from(self.number::<i64>()?).unwrap_or(0)))
     }
 
+    /// Reads milliseconds, where -1 means no expiry and -2 an absent key, as for `PTTL`.
     pub(super) fn remaining(&mut self) -> Result<Remaining> {
         Ok(match self.number::<i64>()? {
             -1 => Remaining::NoExpiry,
@@ -71,12 +72,19 @@ impl Fields {
         })
     }
 
-    /// Reads a record's type and the three fields that describe it, as of the server time `at`.
-    pub(super) fn holder(&mut self, at: ServerTime) -> Result<Option<Holder>> {
-        let kind = self.string()?;
+    /// Reads `remaining HOLDER`, which describes what blocks a request at the server time `at`.
+    pub(super) fn busy(&mut self, at: ServerTime) -> Result<Busy> {
+        Ok(Busy::new(self.remaining()?, self.holder(at)?))
+    }
+
+    /// Reads `HOLDER`, the results of `describe_holder` in `lib/record.lua`: `state owner metadata who`.
+    fn holder(&mut self, at: ServerTime) -> Result<Option<Holder>> {
+        let state = self.string()?;
         let owner = self.string()?;
-        let client = self.client_holder(&owner, at)?;
-        Ok(match &*kind {
+        let metadata = self.string()?;
+        let holder_info = self.string()?;
+        let client = client_holder(&owner, &metadata, &holder_info, at);
+        Ok(match &*state {
             "" => None,
             "ours" => Some(Holder::Client(client)),
             "resting" => Some(Holder::Resting(client)),
@@ -85,21 +93,17 @@ impl Fields {
         })
     }
 
-    /// Reads the metadata and the holder info of a hold.
-    pub(super) fn client_holder(&mut self, owner: &str, observed_at: ServerTime) -> Result<ClientHolder> {
-        Ok(client_holder(owner, &self.string()?, &self.string()?, observed_at))
-    }
-
-    /// Reads the metadata and the holder info of an inspected hold, whose share is 1.
+    /// Reads `owner metadata who` of an inspected hold, whose share is 1.
     pub(super) fn seen_hold(
         &mut self,
-        owner: &str,
         at: ServerTime,
         remaining: Remaining,
         waiters: u64,
     ) -> Result<SeenHold> {
+        let owner = self.string()?;
         let metadata = self.string()?;
-        let holder = client_holder(owner, &metadata, &self.string()?, at);
+        let holder_info = self.string()?;
+        let holder = client_holder(&owner, &metadata, &holder_info, at);
         Ok(SeenHold {
             holder,
             remaining,
@@ -110,6 +114,7 @@ impl Fields {
         })
     }
 
+    /// Reads `metadata remaining` if the tag is `yes`, or `found` if it is `no`.
     pub(super) fn ownership(&mut self, tag: &str) -> Result<Ownership> {
         match tag {
             "yes" => {
@@ -125,6 +130,7 @@ impl Fields {
         }
     }
 
+    /// Reads the result of `found_instead` in `lib/record.lua`.
     pub(super) fn found(&mut self) -> Result<Found> {
         match &*self.string()? {
             "absent" => Ok(Found::Absent),
@@ -153,6 +159,7 @@ pub(super) fn client_holder(
 }
 
 /// Reads one item of a hold's metadata, which is a list of numbers with a letter before each: `t7 s9 l30000`.
+/// `format_metadata` in `lib/record.lua` writes it.
 pub(super) fn metadata_item(metadata: &str, letter: char) -> Option<u64> {
     let items = metadata.split(' ').filter_map(|item| item.strip_prefix(letter));
     items.filter(|digits| !digits.starts_with('+')).find_map(|digits| digits.parse().ok())
@@ -168,10 +175,22 @@ pub(super) fn number(metadata: &str) -> Option<u16> {
     metadata_item(metadata, 'n')?.try_into().ok()
 }
 
-/// Reads the reason from a hold's metadata, if the holder was asked to stop.
+/// Reads the reason from a hold's metadata, if the holder was asked to stop. `lock/stop.lua` appends it as
+/// ` q<reason>`, percent-encoded.
 pub(super) fn stop_reason(metadata: &str) -> Option<String> {
-    let encoded = metadata.split_once(" q")?.1.split(' ').next()?;
+    let (_, rest) = metadata.split_once(" q")?;
+    let encoded = rest.split(' ').next()?;
     Some(percent_decode_str(encoded).decode_utf8_lossy().into_owned())
+}
+
+/// Splits `text` at its first `N - 1` spaces. Returns `None` if it has fewer.
+pub(super) fn words<const N: usize>(text: &str) -> Option<[&str; N]> {
+    let mut parts = text.splitn(N, ' ');
+    let mut words = [""; N];
+    for word in &mut words {
+        *word = parts.next()?;
+    }
+    Some(words)
 }
 
 /// Converts a scalar to a string. Invalid UTF-8, which foreign values can contain, is replaced.

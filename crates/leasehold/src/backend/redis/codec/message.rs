@@ -1,4 +1,4 @@
-//! Decodes push messages.
+//! Decodes push messages, which `format_message` in `lib/notify.lua` writes.
 //!
 //! The format is `<type> <owner> <token> <time in µs> <TTL in ms> <length of the name> <name><suffix>`.
 //!
@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use super::fields::stop_reason;
+use super::fields::{stop_reason, words};
 use crate::backend::api::{Grant, Push, Ticket};
 use crate::base::{Kind, OwnerId};
 use crate::lease::{RunId, Stamp};
@@ -26,14 +26,12 @@ use crate::lease::{RunId, Stamp};
 /// Decodes a message received from the server process `sender`. Returns `None` if it is malformed or concerns
 /// another client.
 pub(crate) fn decode(message: &str, client: Uuid, sender: Option<RunId>) -> Option<Push> {
-    let mut fields = message.splitn(7, ' ');
-    let tag = fields.next()?;
-    let owner = fields.next()?.parse().ok().filter(|owner: &OwnerId| owner.client == client)?;
-    let token = fields.next()?.parse().ok()?;
-    let at = fields.next()?.parse().ok()?;
-    let remaining = Duration::from_millis(fields.next()?.parse().ok()?);
-    let length = fields.next()?.parse().ok()?;
-    let (name, suffix) = fields.next()?.split_at_checked(length)?;
+    let [tag, owner, token, at, ttl, name_length, rest] = words(message)?;
+    let owner = owner.parse().ok().filter(|owner: &OwnerId| owner.client == client)?;
+    let token = token.parse().ok()?;
+    let at = at.parse().ok()?;
+    let remaining = Duration::from_millis(ttl.parse().ok()?);
+    let (name, suffix) = rest.split_at_checked(name_length.parse().ok()?)?;
     let lock = name.to_owned();
     Some(match tag {
         "g" => {
@@ -55,7 +53,8 @@ pub(crate) fn decode(message: &str, client: Uuid, sender: Option<RunId>) -> Opti
     })
 }
 
-/// Decodes a list of `<owner> <token> <TTL in ms>`, up to the first malformed entry.
+/// Decodes a list of `<owner> <token> <TTL in ms>`, up to the first malformed entry. `format_grant` in
+/// `lib/shared_grants.lua` writes each entry.
 pub(super) fn grants(list: &str, lock: &str, kind: Kind) -> Vec<Grant> {
     let mut fields = list.split_ascii_whitespace();
     let next = || {

@@ -1,4 +1,7 @@
 //! Encodes requests, and decodes replies, push messages and errors. Does no I/O.
+//!
+//! Each encoder and decoder names its Lua counterpart, with a path relative to `scripts/`. The formats use the field
+//! names of the scripts. For example, `who` is the holder info, and `now` is the server's time in microseconds.
 
 pub(super) mod acl;
 pub(super) mod args;
@@ -16,4 +19,4 @@ pub(super) mod slot;
 
 pub(super) use args::Args;
 pub(super) use error::ErrorDecoder;
-pub(super) use request::{BatchOp, Encoder};
+pub(super) use request::{BatchAcquire, BatchOp, Encoder};

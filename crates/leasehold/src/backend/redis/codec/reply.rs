@@ -1,7 +1,8 @@
 //! Decodes the replies of the scripts.
 //!
 //! Extra fields at the end are ignored, so that later versions can add some. Any other deviation is an error.
-//! The fast path of a script replies with a single string, and its slow path with an array.
+//! The fast path of a script replies with a single string, and its slow path with an array. The formats below
+//! show a string in quotes, and optional fields in brackets. [`Fields::busy`] reads `remaining HOLDER`.
 //!
 //! In case a message was lost, a shared `acquire` reply also lists the client's unclaimed grants while there are at
 //! most 16 holds (256 if the owner already has its hold).
@@ -22,6 +23,19 @@ use crate::backend::api::{
 use crate::base::{Keys, Kind, OwnerId};
 use crate::types::{Busy, Remaining, Seen, SeenForeign};
 
+/// The `next_ttl` with which a release tells the client to continue the hand-over.
+const HAND_OVER_INCOMPLETE: i64 = -1;
+
+/// Decodes the reply of `lock/acquire.lua` or `shared/acquire.lua`. [`header`] reads the tag and `HEADER`.
+///
+/// ```text
+/// "<metadata>"
+/// void        HEADER
+/// free        HEADER ticket
+/// held        HEADER token remaining unclaimed [number]
+/// busy | full HEADER remaining HOLDER
+/// queued      HEADER remaining HOLDER ticket rank missing subscribers
+/// ```
 pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<AcquireReply>> {
     if !value.is_array() {
         return Ok(acquired_at(ServerTime(token(&string(value)?)), request.lease));
@@ -41,7 +55,7 @@ pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<Acqui
             },
         },
         "busy" | "full" | "queued" => {
-            let contention = Busy::new(fields.remaining()?, fields.holder(at)?);
+            let contention = fields.busy(at)?;
             grants.extend(sibling_grant(&contention, request));
             match &*tag {
                 "busy" => AcquireReply::Busy(contention),
@@ -65,6 +79,14 @@ pub(crate) fn acquired_at(at: ServerTime, lease: Duration) -> Reply<AcquireReply
     Reply::new(at, AcquireReply::Held { token: at.0, remaining: lease, unclaimed: false, number: None })
 }
 
+/// Decodes the reply of `lock/acquire_all.lua`.
+///
+/// ```text
+/// held now, then token and remaining for each lock
+/// busy now remaining HOLDER index
+/// void now
+/// kind now letter index
+/// ```
 pub(crate) fn acquire_all(value: Value, request: &AcquireAll<'_>) -> Result<Reply<AcquireAllReply>> {
     let (tag, at, mut fields) = Fields::tagged(value)?;
     let body = match &*tag {
@@ -73,7 +95,7 @@ pub(crate) fn acquire_all(value: Value, request: &AcquireAll<'_>) -> Result<Repl
             AcquireAllReply::Held(holds.collect::<Result<_>>()?)
         }
         "busy" => {
-            let contention = Busy::new(fields.remaining()?, fields.holder(at)?);
+            let contention = fields.busy(at)?;
             AcquireAllReply::Busy(fields.number()?, contention)
         }
         "void" => AcquireAllReply::OwnerEnded,
@@ -86,11 +108,19 @@ pub(crate) fn acquire_all(value: Value, request: &AcquireAll<'_>) -> Result<Repl
     Ok(Reply::new(at, body))
 }
 
+/// Decodes the reply of `quorum/vote.lua`.
+///
+/// ```text
+/// "t<token> s<now> l<lease> b<born>"
+/// yes  now token remaining born
+/// busy now remaining HOLDER
+/// void now
+/// ```
 pub(crate) fn vote(value: Value, request: &Vote) -> Result<Reply<VoteReply>> {
-    let yes = |at: ServerTime, token, remaining, started| VoteReply::Yes {
+    let yes = |at: ServerTime, token, remaining, born| VoteReply::Yes {
         token,
         remaining,
-        age: Duration::from_micros(at.0.saturating_sub(started)),
+        age: Duration::from_micros(at.0.saturating_sub(born)),
     };
     if !value.is_array() {
         let metadata = string(value)?;
@@ -100,20 +130,40 @@ pub(crate) fn vote(value: Value, request: &Vote) -> Result<Reply<VoteReply>> {
     }
     let (Reply { at, body: tag, .. }, mut fields) = header(value, &request.keys)?;
     let body = match &*tag {
-        "yes" => yes(at, fields.number()?, fields.duration()?, fields.number()?),
-        "busy" => VoteReply::Busy(Busy::new(fields.remaining()?, fields.holder(at)?)),
+        "yes" => {
+            let token = fields.number()?;
+            let remaining = fields.duration()?;
+            let born = fields.number()?;
+            yes(at, token, remaining, born)
+        }
+        "busy" => VoteReply::Busy(fields.busy(at)?),
         "void" => VoteReply::OwnerEnded,
         _ => return Err(unknown(&tag)),
     };
     Ok(Reply::new(at, body))
 }
 
-/// Decodes the reply to a claim, an adoption or a token raise.
+/// Decodes the reply of `claim.lua`, `raise.lua`, `lock/adopt.lua` or `lock/proclaim.lua`.
+///
+/// ```text
+/// yes now metadata remaining
+/// no  now found
+/// ```
 pub(crate) fn ownership(value: Value) -> Result<Reply<Ownership>> {
     let (tag, at, mut fields) = Fields::tagged(value)?;
     Ok(Reply::new(at, fields.ownership(&tag)?))
 }
 
+/// Decodes the reply of `lock/renew.lua` or `shared/renew.lua`. It is a string with a line of metadata for each hold,
+/// or an array with one of these for each hold:
+///
+/// ```text
+/// "<metadata>"
+/// yes metadata remaining
+/// no  found
+/// err message
+/// ```
+///
 /// `server_error` converts an error that the script caught for a single hold.
 pub(crate) fn renew(
     value: Value,
@@ -152,16 +202,17 @@ pub(crate) fn renew(
     Ok(results.into_iter().zip(batch).map(decode).collect())
 }
 
-/// Returns the requests to stop that the reply to a renewal repeats.
+/// Returns the requests to stop that the reply to a renewal repeats. [`renew`] has the format.
 pub(crate) fn stop_requests(value: &Value, batch: &[Renew]) -> Vec<Push> {
     let request = |metadata: &str, hold: &Renew| {
         let reason = stop_reason(metadata)?;
         Some(Push::StopRequested { lock: hold.keys.name().to_owned(), owner: hold.owner, reason })
     };
     let in_result = |(result, hold): (&Value, &Renew)| match result {
-        Value::Array(fields) if fields.first()?.as_str()? == "yes" => {
-            request(&fields.get(1)?.as_str()?, hold)
-        }
+        Value::Array(fields) => match fields.as_slice() {
+            [tag, metadata, ..] if tag.as_str()? == "yes" => request(&metadata.as_str()?, hold),
+            _ => None,
+        },
         metadata => request(&metadata.as_str()?, hold),
     };
     match value {
@@ -173,7 +224,7 @@ pub(crate) fn stop_requests(value: &Value, batch: &[Renew]) -> Vec<Push> {
     }
 }
 
-/// Decodes the state of `count` shared holds.
+/// Decodes the reply of `shared/check.lua`, a string with a letter for each of `count` holds.
 pub(crate) fn check_shares(value: Value, count: usize) -> Result<Vec<ShareState>> {
     let letters = string(value)?;
     if letters.len() != count {
@@ -187,6 +238,19 @@ pub(crate) fn check_shares(value: Value, count: usize) -> Result<Vec<ShareState>
     Ok(letters.chars().map(decode).collect())
 }
 
+/// Decodes the reply of `lock/release.lua` or `shared/release.lua`. [`header`] reads the tag and `HEADER`.
+///
+/// ```text
+/// "released" | "<now>"
+///
+/// Exclusive lock:
+/// released HEADER broken              next_owner next_metadata next_ttl delay
+/// not      HEADER found queued before next_owner next_metadata next_ttl [remaining HOLDER place]
+///
+/// Shared kinds:
+/// released HEADER broken
+/// not      HEADER found queued before [remaining HOLDER place smaller]
+/// ```
 pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>> {
     if !value.is_array() {
         // The script replies with its time if the lock has or recently had waiters.
@@ -208,13 +272,13 @@ pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>> 
         _ => return Err(unknown(&tag)),
     };
     if keys.kind() == Kind::Lock {
-        let owner = fields.string()?;
-        let metadata = fields.string()?;
-        let ttl = fields.number::<i64>()?;
-        more_to_grant = owner.is_empty() && ttl == -1;
+        let next_owner = fields.string()?;
+        let next_metadata = fields.string()?;
+        let next_ttl = fields.number::<i64>()?;
+        more_to_grant = next_owner.is_empty() && next_ttl == HAND_OVER_INCOMPLETE;
         // An owner in an unknown format, perhaps of a later version, does not belong to this client.
-        if let (Ok(owner), Ok(ttl)) = (owner.parse(), u64::try_from(ttl)) {
-            grants.push(grant(keys, owner, token(&metadata), Duration::from_millis(ttl)));
+        if let (Ok(owner), Ok(ttl)) = (next_owner.parse(), u64::try_from(next_ttl)) {
+            grants.push(grant(keys, owner, token(&next_metadata), Duration::from_millis(ttl)));
         }
         if let ReleaseReply::Released { min_hold_remaining, .. } = &mut body {
             *min_hold_remaining = fields.duration()?;
@@ -222,7 +286,7 @@ pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>> 
     }
     let mut blocker = None;
     if matches!(body, ReleaseReply::NotHeld { .. }) && fields.len() > 0 {
-        let busy = Busy::new(fields.remaining()?, fields.holder(at)?);
+        let busy = fields.busy(at)?;
         let place = Some(fields.number()?).filter(|place| *place > 0);
         // Only the shared kinds have this field.
         let has_smaller_holders = fields.len() > 0 && fields.flag()?;
@@ -240,24 +304,32 @@ pub(crate) enum Batched {
     Skipped(Option<Ticket>),
 }
 
-/// Decodes the reply to a batch of `count` operations: the server's time, a letter for each, and then the tokens that
-/// differ from that time.
+/// Decodes the reply of `lock/batch.lua` or `shared/batch.lua` to `count` operations.
+///
+/// ```text
+/// "<now><a letter for each operation>[ <token>...]"
+///
+/// y  applied; the token of an acquisition is now
+/// t  acquired with the next token of the list
+/// n  skipped
+/// ```
 pub(crate) fn batch(value: Value, count: usize) -> Result<Vec<Batched>> {
     let whole = string(value)?;
-    let (reply, tokens) = whole.split_once(' ').unwrap_or((&whole, ""));
+    let (head, tokens) = whole.split_once(' ').unwrap_or((&whole, ""));
     let mut tokens = tokens.split(' ').map(|token| token.parse().ok().map(ServerTime));
-    let (at, results) =
-        reply.split_at_checked(reply.len().wrapping_sub(count)).ok_or_else(|| unknown(reply))?;
-    let at = ServerTime(at.parse().map_err(|_| unknown(reply))?);
-    let decode = |(result, index)| match result {
+    let time_len = head.len().checked_sub(count).ok_or_else(|| unknown(head))?;
+    let (time, letters) = head.split_at_checked(time_len).ok_or_else(|| unknown(head))?;
+    let at = ServerTime(time.parse().map_err(|_| unknown(head))?);
+    let decode = |(letter, index)| match letter {
         'y' => Ok(Batched::Applied(at)),
         't' => tokens.next().flatten().map(Batched::Applied).ok_or_else(|| unknown(&whole)),
         'n' => Ok(Batched::Skipped(Some(Ticket(at.0.saturating_add(index))))),
-        _ => Err(unknown(results)),
+        _ => Err(unknown(letters)),
     };
-    results.chars().zip(0..).map(decode).collect()
+    letters.chars().zip(0..).map(decode).collect()
 }
 
+/// Decodes the reply of `shared/change.lua`: `yes | busy | no`, the rest of the [`header`], and a value.
 pub(crate) fn change(value: Value, keys: &Keys) -> Result<Reply<ChangeReply>> {
     let (Reply { at, grants, more_to_grant, body: tag, .. }, mut fields) = header(value, keys)?;
     let body = match &*tag {
@@ -269,11 +341,13 @@ pub(crate) fn change(value: Value, keys: &Keys) -> Result<Reply<ChangeReply>> {
     Ok(Reply { at, grants, more_to_grant, blocker: None, body })
 }
 
+/// Decodes the reply of `lock/inspect.lua`.
 pub(crate) fn inspect(value: Value) -> Result<Seen> {
     seen(&mut Fields::new(value)?)
 }
 
-/// Decodes the state of `count` locks.
+/// Decodes the reply of `lock/observe.lua`, which has an array for each of `count` locks. The array has the fields
+/// that [`seen`] reads, and then `kind v<value>`. Each of those two is empty if absent.
 pub(crate) fn observe(value: Value, count: usize, tracked: bool) -> Result<Vec<Observation>> {
     let decode = |lock| {
         let mut fields = Fields::new(lock)?;
@@ -289,27 +363,38 @@ pub(crate) fn observe(value: Value, count: usize, tracked: bool) -> Result<Vec<O
     }
 }
 
-/// Reads the seven fields that describe an exclusive lock.
+/// Reads the fields that describe an exclusive lock. The type is empty if the key is absent.
+///
+/// ```text
+/// now remaining waiters ours | resting owner   metadata    who
+/// now remaining waiters type           preview fingerprint ""
+/// ```
 fn seen(fields: &mut Fields) -> Result<Seen> {
     let at = ServerTime(fields.number()?);
     let remaining = fields.remaining()?;
     let waiters = fields.number()?;
     let kind = fields.string()?.to_string();
-    let first = fields.string()?.to_string();
     Ok(match &*kind {
-        "ours" => Seen::Held(fields.seen_hold(&first, at, remaining, waiters)?),
-        "resting" => Seen::Resting(fields.seen_hold(&first, at, remaining, waiters)?),
+        "ours" => Seen::Held(fields.seen_hold(at, remaining, waiters)?),
+        "resting" => Seen::Resting(fields.seen_hold(at, remaining, waiters)?),
         _ => {
+            let preview = fields.string()?.to_string();
             let fingerprint = fields.string()?.to_string();
-            let _unused = fields.string()?;
+            let _who = fields.string()?;
             if matches!(&*kind, "" | "several") {
                 return Ok(Seen::Free { waiters });
             }
-            Seen::Foreign(SeenForeign { kind, preview: first, fingerprint, remaining, waiters })
+            Seen::Foreign(SeenForeign { kind, preview, fingerprint, remaining, waiters })
         }
     })
 }
 
+/// Decodes the reply of `shared/inspect.lua`.
+///
+/// ```text
+/// there now, then the fields that SharedRecord::new reads
+/// kind  now letter
+/// ```
 pub(crate) fn inspect_shared(value: Value, keys: &Keys) -> Result<SharedRecord> {
     let (tag, at, mut fields) = Fields::tagged(value)?;
     if tag == "kind" {
@@ -318,8 +403,13 @@ pub(crate) fn inspect_shared(value: Value, keys: &Keys) -> Result<SharedRecord> 
     SharedRecord::new(&mut fields, keys.kind(), at)
 }
 
-/// Reads the tag, the server's time and, for shared primitives, the grants. The tag is returned as the body.
-/// Fails if the name is in use by another kind.
+/// Reads the tag and `HEADER`, and returns the tag as the body. Fails if the name is in use by another kind.
+///
+/// ```text
+/// tag  now              an exclusive lock
+/// tag  now more grants  a shared kind
+/// kind now letter       the name is in use by another kind
+/// ```
 fn header(value: Value, keys: &Keys) -> Result<(Reply<Str>, Fields)> {
     let (tag, at, mut fields) = Fields::tagged(value)?;
     if tag == "kind" {

@@ -16,12 +16,25 @@ use crate::backend::api::{
 use crate::base::{Keys, Kind, OwnerId};
 use crate::lease::RunId;
 
+/// The number of keys that [`Encoder::lock_keys`] adds.
+const LOCK_KEYS: usize = 4;
+/// The number of keys of a shared kind, which also has a size key.
+const SHARED_KEYS: usize = LOCK_KEYS + 1;
+
 /// One operation of a batch: a first attempt to acquire a hold, or a plain release.
 pub(crate) struct BatchOp {
     pub(crate) keys: Keys,
     pub(crate) owner: OwnerId,
-    /// The share, lease and holder info of an acquisition, or `None` for a release.
-    pub(crate) acquire: Option<(Share, Duration, String)>,
+    /// `None` for a release.
+    pub(crate) acquire: Option<BatchAcquire>,
+}
+
+/// The options of an acquisition in a batch.
+#[derive(PartialEq, Eq)]
+pub(crate) struct BatchAcquire {
+    pub(crate) share: Share,
+    pub(crate) lease: Duration,
+    pub(crate) holder_info: String,
 }
 
 /// Encodes the requests that include details of the client.
@@ -88,6 +101,7 @@ impl Encoder {
         if self.redisson { Counter::Redisson(keys.name()) } else { Counter::Own(keys) }
     }
 
+    /// Adds the keys `name fence queue waiters`.
     fn lock_keys(&self, args: Args, keys: &Keys) -> Args {
         args.arg(keys.name()).arg(self.counter(keys)).args([keys.queue(), keys.waiters()])
     }
@@ -96,10 +110,18 @@ impl Encoder {
     fn all_keys(&self, keys: &Keys) -> Args {
         let size = (keys.kind() != Kind::Lock).then(|| keys.size());
         let absent = self.is_cluster().then(|| keys.absent());
-        let count = 4 + usize::from(size.is_some()) + usize::from(absent.is_some());
+        let count = LOCK_KEYS + usize::from(size.is_some()) + usize::from(absent.is_some());
         self.lock_keys(Args::new(count), keys).args(size).args(absent)
     }
 
+    /// Encodes a call of `lock/acquire.lua` or `shared/acquire.lua`, for `parse_acquire` in `lib/queue.lua`.
+    ///
+    /// ```text
+    /// exclusive  owner lease fence_ttl who options [free]
+    /// shared     owner lease fence_ttl who options kind share capacity [queued <time> | unanswered <age>]
+    /// options    "<claim time> <try | wait> <ticket> <check_max> <max_waiters> <client> <c | p> <channel>"
+    /// ```
+    ///
     /// `polls` tells the server that this client cannot receive pushes.
     pub(crate) fn acquire(&self, request: &Acquire<'_>, polls: bool) -> Args {
         let (mode, ticket) = match request.mode {
@@ -131,6 +153,14 @@ impl Encoder {
         }
     }
 
+    /// Encodes a call of `lock/release.lua` or `shared/release.lua`, for `parse_release` in `lib/release.lua`.
+    ///
+    /// ```text
+    /// plain      owner fence_ttl
+    /// exclusive  owner fence_ttl client tombstone_ttl target expected channel min_hold [redisson]
+    /// shared     owner fence_ttl client tombstone_ttl target expected channel min_hold kind
+    /// ```
+    ///
     /// `run_id` identifies the server process that will run the request.
     pub(crate) fn release(&self, request: &Release<'_>, run_id: Option<RunId>) -> Args {
         let args = match request.target {
@@ -146,14 +176,19 @@ impl Encoder {
         // Zero means no tombstone.
         let tombstone = request.tombstone.map_or(0, |ttl| millis(ttl).max(1));
         let args = args.arg(self.client).arg(tombstone);
-        let args = match request.target {
-            Target::Own(_) => args.args(["own", "", ""]),
-            Target::Waiter(_) => args.args(["waiter", "", ""]),
-            Target::Inspected { owner, token } => {
-                args.arg("seen").arg(token).arg(&*self.channel_of(owner, run_id))
+        let TargetArgs { target, expected, channel } = match request.target {
+            Target::Own(_) => TargetArgs { target: "own", ..TargetArgs::default() },
+            Target::Waiter(_) => TargetArgs { target: "waiter", ..TargetArgs::default() },
+            Target::Inspected { owner, token } => TargetArgs {
+                target: "seen",
+                expected: token.to_string(),
+                channel: self.channel_of(owner, run_id),
+            },
+            Target::Foreign { fingerprint, .. } => {
+                TargetArgs { target: "foreign", expected: fingerprint.to_owned(), ..TargetArgs::default() }
             }
-            Target::Foreign { fingerprint, .. } => args.args(["foreign", fingerprint, ""]),
         };
+        let args = args.args([target, &expected, &channel]);
         let last = match request.keys.kind() {
             Kind::Lock => self.redisson.then_some("redisson"),
             kind => Some(kind.letter()),
@@ -161,15 +196,24 @@ impl Encoder {
         args.arg(request.min_hold).args(last)
     }
 
+    /// Encodes a call of `lock/batch.lua` or `shared/batch.lua`.
+    ///
     /// The acquisitions must come before the releases in `ops`, and all owners must belong to this client. Either all
     /// operations are on exclusive locks, or none is.
     pub(crate) fn batch(&self, ops: &[&BatchOp]) -> Args {
-        if ops.first().is_some_and(|op| op.keys.kind() != Kind::Lock) {
-            return self.shared_batch(ops);
-        }
+        let is_shared = ops.first().is_some_and(|op| op.keys.kind() != Kind::Lock);
+        if is_shared { self.shared_batch(ops) } else { self.lock_batch(ops) }
+    }
+
+    /// The keys that must be absent come first, so that the script can check them with one `EXISTS`.
+    fn lock_batch(&self, ops: &[&BatchOp]) -> Args {
+        /// A release has the keys `waiters` and `name`.
+        const RELEASE_KEYS: usize = 2;
+
         let (acquires, releases) = ops.split_at(ops.partition_point(|op| op.acquire.is_some()));
         let absent = ops.first().filter(|_| self.is_cluster()).map(|op| op.keys.absent());
-        let args = Args::new(4 * acquires.len() + 2 * releases.len() + usize::from(absent.is_some()));
+        let key_count = LOCK_KEYS * acquires.len() + RELEASE_KEYS * releases.len();
+        let args = Args::new(key_count + usize::from(absent.is_some()));
         let args = acquires
             .iter()
             .fold(args, |args, op| args.arg(op.keys.name()).arg(op.keys.queue()).arg(op.keys.waiters()))
@@ -182,43 +226,46 @@ impl Encoder {
         let options = acquires.iter().filter_map(|op| op.acquire.as_ref());
         options
             .take(if uniform { 1 } else { acquires.len() })
-            .fold(self.batch_owners(args, ops), |args, (_, lease, holder_info)| {
+            .fold(self.batch_owners(args, ops), |args, BatchAcquire { lease, holder_info, .. }| {
                 args.arg(*lease).arg(&**holder_info)
             })
     }
 
     fn shared_batch(&self, ops: &[&BatchOp]) -> Args {
         let absent = ops.first().filter(|_| self.is_cluster()).map(|op| op.keys.absent());
-        let mut args = Args::new(5 * ops.len() + usize::from(absent.is_some()));
+        let mut args = Args::new(SHARED_KEYS * ops.len() + usize::from(absent.is_some()));
         for op in ops {
             args = self.lock_keys(args, &op.keys).arg(op.keys.size());
         }
         args = self.batch_owners(args.args(absent), ops);
         for op in ops {
-            let Some((share, lease, holder_info)) = &op.acquire else { break };
+            let Some(BatchAcquire { share, lease, holder_info }) = &op.acquire else { break };
             args = args.arg(op.keys.kind().letter()).args([share.count, share.capacity]);
             args = args.arg(*lease).arg(&**holder_info);
         }
         args
     }
 
-    /// Adds the four arguments with which both batch scripts start.
+    /// Adds the arguments with which both batch scripts start: `fence_ttl acquisitions client owner_numbers`.
     fn batch_owners(&self, args: Args, ops: &[&BatchOp]) -> Args {
         let acquisitions = ops.partition_point(|op| op.acquire.is_some());
         let args = args.arg(&*self.fence_ttl).arg(acquisitions as u64).arg(self.client);
         args.arg(&*owner_numbers(ops.iter().map(|op| op.owner)))
     }
 
+    /// Encodes a call of `lock/acquire_all.lua`.
     pub(crate) fn acquire_all(&self, request: &AcquireAll<'_>) -> Args {
         let locks = request.locks.iter();
-        let args =
-            locks.clone().fold(Args::new(4 * locks.len()), |args, (keys, _)| self.lock_keys(args, keys));
+        let args = locks
+            .clone()
+            .fold(Args::new(LOCK_KEYS * locks.len()), |args, (keys, _)| self.lock_keys(args, keys));
         args.arg(request.lease)
             .arg(&*self.fence_ttl)
             .arg(request.holder_info)
             .args(locks.map(|(_, owner)| *owner))
     }
 
+    /// Encodes a call of `quorum/vote.lua`.
     pub(crate) fn vote(&self, request: &Vote) -> Args {
         let keys = &request.keys;
         let args =
@@ -230,6 +277,7 @@ impl Encoder {
             .arg(request.min_token)
     }
 
+    /// Encodes a call of `lock/adopt.lua`.
     pub(crate) fn adopt(&self, request: &Adopt<'_>) -> Args {
         let args = self
             .all_keys(request.keys)
@@ -239,26 +287,27 @@ impl Encoder {
         args.args([request.lease, request.tombstone]).arg(&*self.fence_ttl).arg(request.holder_info)
     }
 
+    /// Encodes a call of `lock/raise.lua` or `shared/raise.lua`.
     pub(crate) fn raise_token(&self, request: &RaiseToken<'_>) -> Args {
         let args = Args::new(2).arg(request.keys.name()).arg(self.counter(request.keys));
         args.arg(request.owner).arg(&*self.fence_ttl).arg(request.above)
     }
 
+    /// Encodes a call of `shared/change.lua`.
     pub(crate) fn change(&self, request: &Change<'_>) -> Args {
+        let ChangeArgs { operation, amount, capacity, latch_ttl, change_number } =
+            ChangeArgs::new(request.op);
         let args = self.all_keys(request.keys).arg(self.client).arg(&*self.fence_ttl).arg(request.owner);
-        let kind = request.keys.kind().letter();
-        // The operation, its amount, the capacity, the expiry and the kind.
-        match request.op {
-            ChangeOp::Share(share, sequence) => {
-                args.arg("share").args([share.count, share.capacity, 0]).arg(kind).arg(sequence)
-            }
-            ChangeOp::Resize(Some(size)) => args.arg("size").args([size, 0, 0]).arg(kind),
-            ChangeOp::Resize(None) => args.args(["size", "", "0", "0", kind]),
-            ChangeOp::Close(count, ttl) => args.arg("set").args([count, 0, ttl.map_or(0, millis)]).arg(kind),
-            ChangeOp::CountDown(count) => args.arg("down").args([count, 0, 0]).arg(kind),
-        }
+        let args = args.arg(operation);
+        let args = match amount {
+            Some(amount) => args.arg(amount),
+            None => args.arg(""),
+        };
+        args.arg(capacity).arg(latch_ttl).arg(request.keys.kind().letter()).args(change_number)
     }
 
+    /// Encodes a call of `lock/stop.lua`.
+    ///
     /// `run_id` identifies the server process that will run the request.
     pub(crate) fn request_stop(&self, request: &RequestStop<'_>, run_id: Option<RunId>) -> Args {
         let reason = utf8_percent_encode(request.reason, NON_ALPHANUMERIC).to_string();
@@ -273,10 +322,59 @@ impl Encoder {
     }
 }
 
+/// The arguments that say what a release ends. An argument that the target does not use is empty.
+#[derive(Default)]
+struct TargetArgs {
+    target: &'static str,
+    /// The token or fingerprint that a forced release must find.
+    expected: String,
+    /// The push channel of the holder that a forced release evicts.
+    channel: String,
+}
+
+/// The arguments of `shared/change.lua` that depend on the operation.
+#[derive(Default)]
+struct ChangeArgs {
+    operation: &'static str,
+    /// `None` removes a semaphore's size.
+    amount: Option<u64>,
+    /// Zero unless the operation changes a share.
+    capacity: u64,
+    /// Zero unless the operation closes a latch that expires.
+    latch_ttl: Duration,
+    /// `None` unless the operation changes a share.
+    change_number: Option<u64>,
+}
+
+impl ChangeArgs {
+    fn new(op: ChangeOp) -> Self {
+        match op {
+            ChangeOp::Share(share, sequence) => Self {
+                operation: "share",
+                amount: Some(share.count),
+                capacity: share.capacity,
+                change_number: Some(sequence),
+                ..Self::default()
+            },
+            ChangeOp::Resize(size) => Self { operation: "size", amount: size, ..Self::default() },
+            ChangeOp::Close(count, ttl) => Self {
+                operation: "set",
+                amount: Some(count),
+                latch_ttl: ttl.unwrap_or_default(),
+                ..Self::default()
+            },
+            ChangeOp::CountDown(count) => Self { operation: "down", amount: Some(count), ..Self::default() },
+        }
+    }
+}
+
+/// Encodes a call of `quorum/unvote.lua`.
 pub(crate) fn unvote(keys: &Keys, owner: OwnerId) -> Args {
     Args::new(2).arg(keys.name()).arg(keys.queue()).arg(owner)
 }
 
+/// Encodes a call of `lock/claim.lua` or `shared/claim.lua`.
+///
 /// With `one_key`, the claim leaves the record of the grant behind, which the release removes, or the order of numbered
 /// permits outdated, which the next acquisition repairs.
 pub(crate) fn claim(request: &Claim<'_>, one_key: bool) -> Args {
@@ -290,6 +388,8 @@ pub(crate) fn claim(request: &Claim<'_>, one_key: bool) -> Args {
     args.arg(request.owner).arg(request.lease).arg(mode).arg(request.holder_info)
 }
 
+/// Encodes a call of `lock/renew.lua`, `shared/renew.lua` or `shared/check.lua`.
+///
 /// The client ID is sent once, and so is the lease if all holds share it.
 pub(crate) fn renew(batch: &[Renew]) -> Args {
     let Some(first) = batch.first() else { return Args::new(0) };
@@ -299,7 +399,7 @@ pub(crate) fn renew(batch: &[Renew]) -> Args {
     args.arg(first.owner.client).arg(&*numbers).args(leases.iter().map(|hold| hold.lease))
 }
 
-/// Renews numbered permits, and also updates the order in which their numbers become free.
+/// Encodes a call of `shared/renew.lua` that also updates the order in which numbered permits become free.
 pub(crate) fn renew_numbered(batch: &[Renew]) -> Args {
     let Some(first) = batch.first() else { return Args::new(0) };
     let args = Args::new(2 * batch.len()).args(batch.iter().map(|hold| hold.keys.name()));
@@ -318,27 +418,33 @@ fn owner_numbers(owners: impl Iterator<Item = OwnerId>) -> String {
     numbers
 }
 
+/// Encodes a call of `lock/inspect.lua`.
 pub(crate) fn inspect(keys: &Keys) -> Args {
     Args::new(2).arg(keys.name()).arg(keys.queue())
 }
 
+/// Encodes a call of `lock/observe.lua`.
 pub(crate) fn observe(locks: &[Keys]) -> Args {
     let add = |args: Args, keys: &Keys| args.arg(keys.name()).args([keys.queue(), keys.waiters()]);
     locks.iter().fold(Args::new(locks.len() * 3), add)
 }
 
+/// Encodes a call of `lock/probe.lua`.
 pub(crate) fn probe(keys: &Keys, writes: bool) -> Args {
     Args::new(2).arg(keys.name()).arg(keys.absent()).arg(u64::from(writes))
 }
 
+/// Encodes a call of `lock/untrack.lua`.
 pub(crate) fn untrack(keys: &Keys) -> Args {
     Args::new(1).arg(keys.name())
 }
 
+/// Encodes a call of `lock/proclaim.lua`.
 pub(crate) fn proclaim(request: &Proclaim<'_>) -> Args {
     Args::new(1).arg(request.keys.name()).arg(request.owner).arg(request.value)
 }
 
+/// Encodes a call of `shared/inspect.lua`.
 pub(crate) fn inspect_shared(keys: &Keys) -> Args {
     Args::new(3).arg(keys.name()).args([keys.queue(), keys.size()]).arg(keys.kind().letter())
 }

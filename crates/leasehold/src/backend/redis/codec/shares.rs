@@ -1,4 +1,4 @@
-//! Decodes the record of a shared kind. `scripts/lib/shared_record.lua` has the format.
+//! Decodes the record of a shared kind. `lib/shared_record.lua` has the format.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use fred::bytes_utils::Str;
 use fred::types::Value;
 
-use super::fields::{Fields, client_holder, metadata_item, number, stop_reason};
+use super::fields::{Fields, client_holder, metadata_item, number, stop_reason, words};
 use crate::backend::api::{Result, ServerTime};
 use crate::base::Kind;
 use crate::types::{Remaining, SeenHold, SeenShares};
@@ -17,7 +17,8 @@ pub(crate) type Hash = BTreeMap<String, Str>;
 /// Decodes the reply to `HSCAN`, with the next cursor unless the scan is complete.
 pub(crate) fn hash_page(reply: Value) -> Result<(Option<Str>, Hash)> {
     let mut reply = Fields::new(reply)?;
-    Ok((Some(reply.string()?).filter(|cursor| &**cursor != "0"), pairs(reply.list()?)?))
+    let cursor = Some(reply.string()?).filter(|cursor| &**cursor != "0");
+    Ok((cursor, pairs(reply.list()?)?))
 }
 
 /// Decodes the reply to `HGETALL`.
@@ -25,6 +26,7 @@ pub(crate) fn whole_hash(reply: Value) -> Result<Hash> {
     pairs(Fields::new(Value::Array(reply.into_array()))?)
 }
 
+/// Reads a list of alternating fields and values.
 pub(super) fn pairs(mut list: Fields) -> Result<Hash> {
     (0..list.len() / 2).map(|_| Ok((list.string()?.to_string(), list.string()?))).collect()
 }
@@ -40,7 +42,7 @@ pub(crate) struct SharedRecord {
 }
 
 impl SharedRecord {
-    /// Reads the results of `describe_shares`.
+    /// Reads the results of `describe_shares`: `u<used> size queued n<requested> record`.
     pub(super) fn new(reply: &mut Fields, kind: Kind, at: ServerTime) -> Result<Self> {
         let used = metadata_item(&reply.string()?, 'u').unwrap_or(0);
         let size = reply.string()?.parse().ok();
@@ -75,17 +77,46 @@ impl SharedRecord {
 
     /// Returns `None` for a field that is not a hold.
     fn hold(&self, owner: &str, value: &str) -> Option<SeenHold> {
-        let items: Vec<_> = value.splitn(6, ' ').collect();
-        let metadata = items.get(..5)?.join(" ").replace(['+', '/'], " ");
-        let (share, metadata) = metadata.split_at(metadata.find(' ')?);
-        let micros = metadata_item(metadata, 'e')?.saturating_sub(self.at.0);
+        let StoredHold { share, expires, metadata, holder_info } = StoredHold::parse(value)?;
+        let micros = expires.0.saturating_sub(self.at.0);
         Some(SeenHold {
-            holder: client_holder(owner, metadata, items.get(5).unwrap_or(&""), self.at),
+            holder: client_holder(owner, &metadata, holder_info, self.at),
             remaining: Remaining::For(Duration::from_millis(micros.div_ceil(1_000))),
             waiters: self.totals.waiters,
-            share: share.get(1..)?.parse().ok()?,
-            number: number(metadata),
-            stop_reason: stop_reason(metadata),
+            share,
+            number: number(&metadata),
+            stop_reason: stop_reason(&metadata),
         })
+    }
+}
+
+/// The value of an owner's field, which `format_hold` in `lib/shared_record.lua` writes.
+///
+/// ```text
+/// <state><share>[/<change number>][+n<number>][+q<reason>] e<end> t<token> s<since> l<lease> <who>
+/// ```
+struct StoredHold<'a> {
+    share: u64,
+    expires: ServerTime,
+    /// The items between the share and `who`. Each follows a space, so that the parsers for the metadata of an
+    /// exclusive lock can read them.
+    metadata: String,
+    holder_info: &'a str,
+}
+
+impl<'a> StoredHold<'a> {
+    /// The state is one letter.
+    const STATE_LEN: usize = 1;
+    /// The characters that precede the optional items.
+    const SEPARATORS: [char; 2] = ['/', '+'];
+
+    fn parse(value: &'a str) -> Option<Self> {
+        let [head, end, token, since, tail] = words(value)?;
+        let (state_and_share, optional) = head.split_once(Self::SEPARATORS).unwrap_or((head, ""));
+        let (_state, share) = state_and_share.split_at_checked(Self::STATE_LEN)?;
+        let (lease, holder_info) = tail.split_once(' ').unwrap_or((tail, ""));
+        let metadata = format!(" {optional} {end} {token} {since} {lease}").replace(Self::SEPARATORS, " ");
+        let expires = ServerTime(metadata_item(&metadata, 'e')?);
+        Some(Self { share: share.parse().ok()?, expires, metadata, holder_info })
     }
 }

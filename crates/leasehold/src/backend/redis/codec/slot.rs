@@ -1,11 +1,11 @@
-//! Encodes the requests for slots and jobs, and decodes their replies. `scripts/lib/job.lua` describes the formats.
+//! Encodes the requests for slots and jobs, and decodes their replies. `lib/job.lua` describes the formats.
 
 use std::time::Duration;
 
 use fred::types::Value;
 
 use super::args::Args;
-use super::fields::{Fields, client_holder, metadata_item, unknown};
+use super::fields::{Fields, client_holder, metadata_item, unknown, words};
 use crate::backend::api::{
     BackendError, Result, ServerTime, SlotOp, SlotRecords, SlotReply, SlotRequest, Worker,
 };
@@ -14,6 +14,11 @@ use crate::base::Keys;
 use crate::job_records::attempt::{Attempts, Retry};
 use crate::job_records::fixed_slot::{FixedSlot, KEEP_JOB, Lifetime, NextRun, ScheduleUse, SlotId};
 use crate::job_records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, Success};
+
+/// The value of an attempt's item `e` if no attempts are left.
+const EXHAUSTED: u64 = 1;
+/// The value of an attempt's item `e` if the attempt was asked to stop.
+const STOPPED: u64 = 2;
 
 pub(in crate::backend::redis) fn script(op: SlotOp<'_>) -> &'static Script {
     match op {
@@ -117,38 +122,45 @@ fn format_pause(Pause { since, until, reason }: &Pause) -> String {
     format!("{} {} {reason}", since.0, until.unwrap_or_default().0)
 }
 
-/// Formats the fields `next_run` and `offsets` as two lines.
+/// Formats the fields `next_run` and `offsets` as two lines, for `set_next_run` in `lib/job_schedule.lua`.
 fn format_next_run(
     NextRun { fingerprint, schedule, zone, start, due, overdue, offsets }: &NextRun,
 ) -> String {
-    let offsets = offsets.map(|[first, second]| format!("{} {} {first} {second}", start.0, due.0));
-    format!(
-        "{fingerprint} {} {} {} {zone} {schedule}\n{}",
-        start.0,
-        due.0,
-        overdue.0,
-        offsets.unwrap_or_default()
-    )
+    let [start, due, overdue] = [start.0, due.0, overdue.0];
+    let offsets = offsets
+        .map(|[start_offset, due_offset]| format!("{start} {due} {start_offset} {due_offset}"))
+        .unwrap_or_default();
+    format!("{fingerprint} {start} {due} {overdue} {zone} {schedule}\n{offsets}")
 }
 
-/// Formats an attempt without its time, which the script adds.
+/// Formats an attempt without its time, which `job/record_failure.lua` adds. [`parse_attempt`] has the format.
 fn format_attempt(SlotAttempt { slot, number, id, holder, retry, by_loop, .. }: &SlotAttempt) -> String {
     let since = holder.since.unwrap_or_default().0;
     let lease = holder.lease.unwrap_or_default().as_millis();
     let retry = match retry {
         Retry::Unknown => String::new(),
         Retry::After(delay) => format!(" r{}", delay.as_millis()),
-        Retry::Exhausted => " e1".to_owned(),
-        Retry::Stopped => " e2".to_owned(),
+        Retry::Exhausted => format!(" e{EXHAUSTED}"),
+        Retry::Stopped => format!(" e{STOPPED}"),
         Retry::Granted => format!(" g{number}"),
     };
     let by_loop = if *by_loop { " p1" } else { "" };
     format!(
-        "{number} {} {id} {} t{} s{since} l{lease}{retry}{by_loop}|{}",
-        holder.owner, slot.0, holder.token, holder.holder_info
+        "{number} {owner} {id} {slot} t{token} s{since} l{lease}{retry}{by_loop}|{who}",
+        owner = holder.owner,
+        slot = slot.0,
+        token = holder.token,
+        who = holder.holder_info
     )
 }
 
+/// Decodes the reply of any script in `job/`. `records_reply` in `lib/job.lua` builds the first form.
+///
+/// ```text
+/// records now holder metadata last_success success <attempts> <job>
+/// no      now found
+/// foreign now key
+/// ```
 pub(crate) fn reply(value: Value) -> Result<SlotReply> {
     let (tag, at, mut fields) = Fields::tagged(value)?;
     match &*tag {
@@ -171,7 +183,13 @@ fn records(fields: &mut Fields, read_at: ServerTime) -> Result<SlotRecords> {
     })
 }
 
-/// Reads the record of a job. That of a slot's attempts has the same form.
+/// Reads the record of a job or of a slot's attempts, in the order of `job_fields` in `lib/job.lua`. An absent record
+/// also has all fields, each of them empty.
+///
+/// ```text
+/// leasehold:job running failure error exit failing
+/// success next_run offsets missed created lost counted uses pause
+/// ```
 fn job_record(fields: &mut Fields, holder: &str, read_at: ServerTime) -> Result<Option<JobStatus>> {
     let exists = !fields.string()?.is_empty();
     let running = optional(fields, parse_attempt)?;
@@ -196,12 +214,15 @@ fn job_record(fields: &mut Fields, holder: &str, read_at: ServerTime) -> Result<
 }
 
 /// Reads `next_run` and `offsets`. Release 0.3.0 replaces only the first, so the offsets may belong to other times.
+///
+/// `offsets` is `<start> <due> <UTC offset of start> <UTC offset of due>`.
 fn next_run(fields: &mut Fields) -> Result<Option<NextRun>> {
     let next_run = optional(fields, parse_next_run)?;
     let offsets = fields.string()?;
     let parse = |next: &NextRun| {
-        let [start, due] = words(offsets.strip_prefix(&format!("{} {} ", next.start.0, next.due.0))?)?;
-        Some([start.parse().ok()?, due.parse().ok()?])
+        let times = format!("{} {} ", next.start.0, next.due.0);
+        let [start_offset, due_offset] = words(offsets.strip_prefix(&times)?)?;
+        Some([start_offset.parse().ok()?, due_offset.parse().ok()?])
     };
     Ok(next_run.map(|next| NextRun { offsets: parse(&next), ..next }))
 }
@@ -212,23 +233,33 @@ fn optional<T>(fields: &mut Fields, parse: impl FnOnce(&str) -> Option<T>) -> Re
     if text.is_empty() { Ok(None) } else { parse(&text).map(Some).ok_or_else(|| unknown(&text)) }
 }
 
-/// Splits `text` at its first `N - 1` spaces.
-fn words<const N: usize>(text: &str) -> Option<[&str; N]> {
-    text.splitn(N, ' ').collect::<Vec<_>>().try_into().ok()
-}
-
 fn parse_time(text: &str) -> Option<ServerTime> {
     text.parse().ok().map(ServerTime)
 }
 
+/// Parses the result of `format_success` in `lib/success.lua`.
+///
+/// ```text
+/// leasehold:success <slot> <time> <owner> t<token> s<since> l<lease>[ a<attempt>]|<who>
+/// ```
 fn parse_success(text: &str, read_at: ServerTime) -> Option<Success> {
-    let [_, slot, time, owner, rest] = words(text)?;
+    let [_marker, slot, time, owner, rest] = words(text)?;
     let (metadata, who) = rest.split_once('|')?;
     let attempt = metadata_item(metadata, 'a').map_or(1, |number| number.try_into().unwrap_or(u32::MAX));
     let holder = Box::new(client_holder(owner, metadata, who, parse_time(time)?));
     Some(Success { slot: SlotId(slot.to_owned()), attempt, holder, read_at })
 }
 
+/// Parses an attempt, like `parse_attempt` in `lib/job.lua`.
+///
+/// ```text
+/// <time> <number> <owner> <ID> <slot> t<token> s<since> l<lease>[ <item>...]|<who>
+///
+/// r<delay>   a retry is allowed after this delay
+/// e<cause>   no retry is allowed; the cause is EXHAUSTED or STOPPED
+/// g<number>  a retry was granted; this number overrides the first one
+/// p1         a loop started the attempt
+/// ```
 fn parse_attempt(text: &str) -> Option<SlotAttempt> {
     let [time, number, owner, id, slot, rest] = words(text)?;
     let (metadata, who) = rest.split_once('|')?;
@@ -241,7 +272,7 @@ fn parse_attempt(text: &str) -> Option<SlotAttempt> {
         missed: None,
         retry: match (metadata_item(metadata, 'e'), metadata_item(metadata, 'r')) {
             _ if granted_after.is_some() => Retry::Granted,
-            (Some(2), _) => Retry::Stopped,
+            (Some(STOPPED), _) => Retry::Stopped,
             (Some(_), _) => Retry::Exhausted,
             (None, delay) => delay.map(Duration::from_millis).map_or(Retry::Unknown, Retry::After),
         },
@@ -267,6 +298,7 @@ fn parse_missed(text: &str) -> Option<Missed> {
     Some(Missed { first: parse_time(first)?, last: parse_time(last)?, count: count.parse().ok()? })
 }
 
+/// Parses a line of the field `uses`, which `note_use` in `lib/job_schedule.lua` writes.
 fn parse_use(text: &str) -> Option<ScheduleUse> {
     let [fingerprint, caller, first, last, until, zone, schedule] = words(text)?;
     Some(ScheduleUse {
@@ -280,6 +312,7 @@ fn parse_use(text: &str) -> Option<ScheduleUse> {
     })
 }
 
+/// Parses the result of `format_pause` in `lib/job_pause.lua`. `until` is 0 if the pause has no end.
 fn parse_pause(text: &str) -> Option<Pause> {
     let [since, until, reason] = words(text)?;
     let until = Some(parse_time(until)?).filter(|until| until.0 > 0);

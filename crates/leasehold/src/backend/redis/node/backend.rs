@@ -24,7 +24,7 @@ use crate::backend::api::{
     Admit, BackendErrorKind, Describe, Page, Priority, RequestStop, ScanStep, SlotOp, SlotReply, SlotRequest,
 };
 use crate::backend::redis::codec::reply::Batched;
-use crate::backend::redis::codec::{Args, BatchOp, reply, request, slot};
+use crate::backend::redis::codec::{Args, BatchAcquire, BatchOp, reply, request, slot};
 use crate::backend::redis::conn::Link;
 use crate::backend::redis::scripts::{SCRIPTS, Script};
 use crate::base::{Arrival, Keys, Moment, OwnerId};
@@ -228,7 +228,11 @@ impl Backend for RedisNode {
             let op = BatchOp {
                 keys: keys.clone(),
                 owner,
-                acquire: Some((request.share, lease, request.holder_info.to_owned())),
+                acquire: Some(BatchAcquire {
+                    share: request.share,
+                    lease,
+                    holder_info: request.holder_info.to_owned(),
+                }),
             };
             match batch::submit(state, link, op, timeout).await? {
                 Batched::Applied(at) => return Ok(reply::acquired_at(at, lease)),

@@ -2,7 +2,7 @@
 //!
 //! The entry points are in `lock/` (exclusive locks), `shared/` (read-write locks, semaphores, numbered
 //! permits, latches and barriers), `job/` (slots and jobs) and `quorum/`.
-//! Each begins with its keys, arguments, replies and first write. The first write
+//! Each begins with its keys, arguments, replies, first write and counterparts in `codec/`. The first write
 //! matters because a full or read-only server decides there whether the script may write at all. On
 //! Redis 6, an `HDEL` without effect replaces each `PEXPIRE` that would have none.
 //!

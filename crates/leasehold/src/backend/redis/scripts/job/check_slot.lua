@@ -2,8 +2,9 @@
 --
 -- First write
 --   None.
+local name = KEYS[1]
 
 --@include server_time read_records records_reply
 local now = server_time()
 local records, foreign = read_records(KEYS, now)
-return foreign or records_reply(KEYS[1], records, now)
+return foreign or records_reply(name, records, now)

@@ -3,6 +3,7 @@
 --
 -- First write
 --   DEL, which a full server accepts.
+local name, last_key, job_key = KEYS[1], KEYS[2], KEYS[3]
 
 --@include server_time read_records records_reply
 local now = server_time()
@@ -10,5 +11,5 @@ local records, foreign = read_records(KEYS, now)
 if foreign then
   return foreign
 end
-redis.call('DEL', KEYS[2], KEYS[3])
-return records_reply(KEYS[1], records, now)
+redis.call('DEL', last_key, job_key)
+return records_reply(name, records, now)

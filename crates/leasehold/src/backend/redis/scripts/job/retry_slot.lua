@@ -25,6 +25,7 @@ end
 -- Marks the failure in `record`, and stores `number` where its number was.
 local function grant(record, number)
   if is_requested(parse_attempt(record.failure)) then
+    -- <time> <number> <owner> <ID> <slot> <metadata>|<who>. The identity is the owner, the ID and the slot.
     local time, identity, metadata, who = string.match(record.failure, '^(%d+) %d+ (%S+ %d+ %S+) ([^|]*)(.*)$')
     local items = string.gsub(metadata, ' [reg]%d+', '') .. ' g' .. request.number
     record.failure = table.concat({time, number, identity, items .. who}, ' ')

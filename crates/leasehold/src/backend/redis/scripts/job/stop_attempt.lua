@@ -5,11 +5,12 @@
 --   owner
 -- First write
 --   PEXPIRE, which a full server accepts.
+local name, job_key, attempts_key = KEYS[1], KEYS[3], KEYS[5]
 
 --@include read_named_args server_time require_writable read_records records_reply parse_attempt mark_stopped
 local request = read_named_args()
 local now = server_time()
-require_writable(KEYS[1])
+require_writable(name)
 local records, foreign = read_records(KEYS, now)
 if foreign then
   return foreign
@@ -17,11 +18,11 @@ end
 local running = parse_attempt(records.attempts.running)
 if running and running.owner == request.owner then
   local attempt = mark_stopped(records.attempts.running)
-  redis.call('HSET', KEYS[5], 'running', attempt)
+  redis.call('HSET', attempts_key, 'running', attempt)
   if records.job.running == records.attempts.running then
-    redis.call('HSET', KEYS[3], 'running', attempt)
+    redis.call('HSET', job_key, 'running', attempt)
     records.job.running = attempt
   end
   records.attempts.running = attempt
 end
-return records_reply(KEYS[1], records, now)
+return records_reply(name, records, now)

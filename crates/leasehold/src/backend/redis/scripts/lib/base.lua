@@ -11,7 +11,9 @@ end
 -- with format_int.
 local function server_time()
   local time = redis.call('TIME')
-  local stamp = time[1] .. string.sub('00000' .. time[2], -6)
+  local seconds, micros = time[1], time[2]
+  local MICROS_DIGITS = 6
+  local stamp = seconds .. string.sub('00000' .. micros, -MICROS_DIGITS)
   return tonumber(stamp), stamp
 end
 

@@ -4,7 +4,7 @@
 -- Up to `max_bytes`, the fingerprint is a digest of the string. Beyond that, it is the length and a digest of the first
 -- and last 4 KiB.
 local function string_fingerprint(key, max_bytes)
-  local edge = 4096
+  local edge, preview_length = 4096, 64
   local length, head, tail = optional_call('STRLEN', key), nil, nil
   if type(length) == 'number' and length > max_bytes then
     head, tail = optional_call('GETRANGE', key, 0, edge - 1), optional_call('GETRANGE', key, -edge, -1)
@@ -12,11 +12,11 @@ local function string_fingerprint(key, max_bytes)
   if type(head) ~= 'string' then
     local value = redis.call('GET', key)
     if #value <= max_bytes then
-      return redis.sha1hex(value), string.sub(value, 1, 64)
+      return redis.sha1hex(value), string.sub(value, 1, preview_length)
     end
     length, head, tail = #value, string.sub(value, 1, edge), string.sub(value, -edge)
   end
-  return string.format('%.0f bytes %s', length, redis.sha1hex(head .. tail)), string.sub(head, 1, 64)
+  return string.format('%.0f bytes %s', length, redis.sha1hex(head .. tail)), string.sub(head, 1, preview_length)
 end
 
 -- Up to 256 fields and `max_bytes`, the fingerprint is a digest of the sorted fields. Beyond that, it is their number.
@@ -37,10 +37,12 @@ local function hash_fingerprint(key, max_bytes)
   if bytes > max_bytes then
     return field_count, ''
   end
+  -- codec::describe::foreign parses the preview: <field>=<value> for each field, separated by spaces.
+  local part_length, preview_length = 64, 256
   local preview = {}
   if length <= 16 then
     for i, field in ipairs(fields) do
-      preview[i] = string.sub(field, 1, 64) .. '=' .. string.sub(values[field], 1, 64)
+      preview[i] = string.sub(field, 1, part_length) .. '=' .. string.sub(values[field], 1, part_length)
     end
   end
   table.sort(fields)
@@ -49,7 +51,7 @@ local function hash_fingerprint(key, max_bytes)
     -- The lengths keep different hashes from having the same encoding.
     parts[i] = string.format('%.0f %.0f ', #field, #values[field]) .. field .. values[field]
   end
-  return redis.sha1hex(table.concat(parts)), string.sub(table.concat(preview, ' '), 1, 256)
+  return redis.sha1hex(table.concat(parts)), string.sub(table.concat(preview, ' '), 1, preview_length)
 end
 
 -- Types other than string and hash have an empty fingerprint, so only their type is compared.

@@ -19,6 +19,8 @@
 --   uses           lines of <fingerprint> <loop or call> <first use, us> <last use, us> <end, us> <zone> <schedule>
 --   pause          <start, us> <end, us; 0 for none> <reason>
 --
+-- codec::slot encodes the calls of the scripts for jobs, and decodes their replies.
+--
 -- Every script for jobs has these keys. The name comes first, because a proxy routes by it.
 --   KEYS  name, last success, job and, if the request has a slot, the slot's success and the slot's attempts
 -- Their arguments are pairs of a name and a value. An argument that is false or has no value is left out. These are common:
@@ -43,6 +45,7 @@ local function read_named_args()
   return request
 end
 
+-- codec::slot::job_record reads the fields of a reply in this order.
 local function job_fields()
   return {
     'leasehold:job', 'running', 'failure', 'error', 'exit', 'failing',
@@ -64,10 +67,11 @@ end
 
 -- Returns the records at `keys`. If a key holds a foreign value, the second result is the reply.
 local function read_records(keys, now)
+  local LAST_SUCCESS, JOB, SUCCESS, ATTEMPTS = 2, 3, 4, 5
   local values = {}
-  for i = 2, #keys do
+  for i = LAST_SUCCESS, #keys do
     local foreign
-    if i == 2 or i == 4 then
+    if i == LAST_SUCCESS or i == SUCCESS then
       values[i], foreign = read_success(keys[i])
     else
       values[i] = read_job_record(keys[i])
@@ -77,7 +81,10 @@ local function read_records(keys, now)
       return nil, {'foreign', now, keys[i]}
     end
   end
-  return {last_success = values[2], job = values[3], success = values[4], attempts = values[5] or {}}, nil
+  return {
+    last_success = values[LAST_SUCCESS], job = values[JOB],
+    success = values[SUCCESS], attempts = values[ATTEMPTS] or {},
+  }, nil
 end
 
 -- Returns t<token> s<since> l<lease> if `owner` holds the lock or the read-write lock at `name`, and nil otherwise.
@@ -96,7 +103,7 @@ local function records_reply(name, records, now)
   local holder = has_field(name, 'owner') and short_field(name, 'owner')
   -- A read-write lock does not name its writer, so look for the owner of the latest attempt.
   local running = parse_attempt(records.job.running or records.attempts.running)
-  holder = holder and string.sub(holder, 2) or running and running.owner
+  holder = holder and string.sub(holder, #'o' + 1) or running and running.owner
   local metadata = holder and worker_metadata(name, holder, now)
   local reply = {
     'records', now, metadata and holder or '', metadata or '',
@@ -142,7 +149,8 @@ local function write_job(key, job, ttl, now)
   write_job_record(key, job, ttl)
 end
 
--- Returns the parts of an attempt, or nil if there is none.
+-- Returns the parts of an attempt, or nil if there is none. codec::slot::parse_attempt reads the same format:
+--   <time> <number> <owner> <ID> <slot> <metadata>|<who>
 local function parse_attempt(attempt)
   local time, number, owner, id, slot, metadata = string.match(attempt or '', '^(%d+) (%d+) (%S+) (%d+) (%S+) ([^|]*)')
   local granted_after = time and string.match(metadata, ' g(%d+)')
@@ -153,6 +161,7 @@ local function parse_attempt(attempt)
   } or nil
 end
 
+-- Replaces the item r or e in an attempt's metadata with e2.
 local function mark_stopped(attempt)
   return (string.gsub(attempt, '^(%d+ %d+ %S+ %d+ %S+ [^|]-) [re]%d+', '%1 e2'))
 end

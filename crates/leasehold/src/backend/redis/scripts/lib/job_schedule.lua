@@ -3,6 +3,7 @@
 
 -- Returns the fingerprint in a next_run field, when the job is due, and the start of its latest slot. Returns nil if
 -- there is none, or if that slot is more than 30 s away, because the clock was set back or a caller chose a future slot.
+--   <fingerprint> <start> <due> <overdue> <zone> <schedule>
 local function parse_next_run(next_run, now)
   local fingerprint, start, due = string.match(next_run or '', '^(%S+) (%d+) (%d+) ')
   if not fingerprint or tonumber(start) > now + 30000000 then
@@ -12,6 +13,7 @@ local function parse_next_run(next_run, now)
 end
 
 -- Replaces the job's next run. `NextRun::is_void` explains why that can count as a lost run.
+-- `next_run` has the two lines of codec::slot::format_next_run.
 local function set_next_run(job, next_run, now)
   local start, due = string.match(job.next_run or '', '^%S+ (%d+) (%d+) ')
   if start and start - now > math.max(due - start, 30000000) then
@@ -23,6 +25,8 @@ end
 
 -- Records that a caller uses the schedule in `next_run`, and keeps the four latest uses that have not ended.
 -- `loop_time` is how long a loop counts as alive (ms), or nil for any other caller.
+-- codec::slot::parse_use reads each line:
+--   <fingerprint> <loop or call> <first use> <last use> <end> <zone> <schedule>
 local function note_use(job, next_run, loop_time, now)
   local fingerprint, overdue, text = string.match(next_run, '^(%S+) %d+ %d+ (%d+) ([^\n]*)')
   local ten_minutes = 600000000

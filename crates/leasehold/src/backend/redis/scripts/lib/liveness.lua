@@ -30,6 +30,7 @@ end
 -- Returns the number of subscribers, or -1 if the ACL denies the command.
 local function count_subscribers(channel)
   local reply = redis.pcall('PUBSUB', is_shard_channel(channel) and 'SHARDNUMSUB' or 'NUMSUB', channel)
+  -- The reply is {channel, count}.
   return reply.err and -1 or reply[2]
 end
 
@@ -100,6 +101,7 @@ local function classify_clients(ctx, cache, clients)
   local sharded = is_shard_channel(channels[1])
   local counts = redis.pcall('PUBSUB', sharded and 'SHARDNUMSUB' or 'NUMSUB', unpack(channels))
   for n = 1, #known do
+    -- The reply has each channel followed by its count.
     local subscribers = counts.err and -1 or counts[2 * n]
     if is_shard_channel(channels[n]) ~= sharded then
       subscribers = count_subscribers(channels[n])

@@ -13,7 +13,8 @@ local function acquire_free_lock(ctx, request)
   end
   local metadata = format_metadata(format_int(token), ctx.stamp, request.lease)
   write_holder(ctx.name, request.owner, metadata, request.who ~= '' and request.who, request.lease)
-  return {'held', ctx.now, token, request.lease, 0}
+  local unclaimed = 0
+  return {'held', ctx.now, token, request.lease, unclaimed}
 end
 
 -- Reads the lock. Returns nil and the reply if `owner` holds it or another kind uses the name. Otherwise returns:
@@ -85,7 +86,8 @@ local function queue_for_lock(ctx, request, lock, stored, min_ticket)
     expire_grant(ctx, lock.expired_grant)
     result = hand_over(ctx, request.waits and request.owner)
     if result.owner == request.owner then
-      return {'held', ctx.now, result.token, result.ttl, 1}
+      local unclaimed = 1
+      return {'held', ctx.now, result.token, result.ttl, unclaimed}
     elseif request.until_free and ticket and tonumber(ticket) <= (ctx.passed or 0) then
       publish(result.channel, result.message)
       return {'free', ctx.now, ctx.passed}
@@ -113,7 +115,8 @@ end
 -- reply.
 local function acquire_lock(keys, args, now, stamp, has_no_side_keys)
   local request = parse_acquire(args)
-  local ctx = new_context(keys, 'x', request.client, args[3], now, stamp)
+  local fence_ttl = args[3]
+  local ctx = new_context(keys, 'x', request.client, fence_ttl, now, stamp)
 
   local fields = redis.pcall('HMGET', ctx.waiters, 'v:' .. request.owner, 'w:' .. request.owner)
   if fields.err then
@@ -152,7 +155,8 @@ local function acquire_lock(keys, args, now, stamp, has_no_side_keys)
     --@include append_waiter own_subscribers
     local rank = append_waiter(ctx, request, lock.remaining, has_no_side_keys)
     if rank then
-      return blocked_reply('queued', ctx, lock, stamp, rank, 0, own_subscribers(request))
+      local ticket, missing = stamp, 0
+      return blocked_reply('queued', ctx, lock, ticket, rank, missing, own_subscribers(request))
     end
   end
 

@@ -1,11 +1,12 @@
 -- The general path of lock/release.lua, which describes the arguments and the replies.
 
--- Returns NEXT for the result of a hand-over.
+-- Returns NEXT (owner, metadata, remaining) for the result of a hand-over.
 local function next_holder(ctx, result)
   if result.client == ctx.client then
     return result.owner, result.metadata, result.ttl
   end
-  return '', '', result.more and -1 or 0
+  local HAND_OVER_INCOMPLETE = -1
+  return '', '', result.more and HAND_OVER_INCOMPLETE or 0
 end
 
 -- Ends the hold or deletes the foreign value, and hands the lock over. Returns the reply.
@@ -77,15 +78,18 @@ local function end_lock_wait(ctx, request, record)
     next_owner, metadata, remaining = record.owner, record.metadata, redis.call('PTTL', name)
   end
 
-  local reply = {'not', ctx.now, found, cancelled.queued, released_before and 1 or 0, next_owner, metadata, remaining}
+  local before = released_before and 1 or 0
   local blocked_for = is_withdrawal and (yield_ms or redis.call('PTTL', name))
   if blocked_for and blocked_for ~= -2 then
     --@include describe_holder
-    reply[9] = blocked_for
-    reply[10], reply[11], reply[12], reply[13] = describe_holder(name, record)
-    reply[14] = type(rank) == 'number' and rank + 1 or 0
+    local state, holder, holder_metadata, who = describe_holder(name, record)
+    local place = type(rank) == 'number' and rank + 1 or 0
+    return {
+      'not', ctx.now, found, cancelled.queued, before, next_owner, metadata, remaining,
+      blocked_for, state, holder, holder_metadata, who, place,
+    }
   end
-  return reply
+  return {'not', ctx.now, found, cancelled.queued, before, next_owner, metadata, remaining}
 end
 
 -- Runs one request, and returns the reply. `holds` says whether the record has the field of the request's owner.
@@ -116,5 +120,7 @@ local function release_lock(ctx, request, holds, redisson_waits, in_cluster)
   end
   --@include require_writable
   require_writable(name)
-  return {'not', ctx.now, found_instead(name, record), 0, 0, '', '', 0}
+  local queued, before = 0, 0
+  local next_owner, metadata, remaining = '', '', 0
+  return {'not', ctx.now, found_instead(name, record), queued, before, next_owner, metadata, remaining}
 end

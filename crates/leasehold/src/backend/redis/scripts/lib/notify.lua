@@ -1,6 +1,8 @@
 -- Push messages. A script publishes a message after the change that it reports.
 
 -- All arguments are strings. See "Push messages" in docs/internals/protocol.md for the kinds.
+-- codec::message::decode reads the result:
+--   <kind> <owner> <token> <time, us> <ttl, ms> <length of the name> <name>
 local function format_message(ctx, kind, owner, token_str, ttl)
   return kind .. ' ' .. owner .. ' ' .. token_str .. ' ' .. ctx.stamp .. ' ' .. ttl
     .. ' ' .. #ctx.name .. ' ' .. ctx.name

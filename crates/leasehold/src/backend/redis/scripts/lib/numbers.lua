@@ -40,10 +40,11 @@ end
 
 -- Returns when the hold of `number` expires, or nil if the number is free.
 local function number_held_until(ctx, record, number)
-  local owner = record.used > 0 and redis.call('HGET', ctx.name, '#' .. number)
-  local hold = owner and parse_hold(redis.call('HGET', ctx.name, string.sub(owner, 2)))
+  local field = record.used > 0 and redis.call('HGET', ctx.name, '#' .. number)
+  local owner = field and string.sub(field, #'o' + 1)
+  local hold = owner and parse_hold(redis.call('HGET', ctx.name, owner))
   if hold and hold.expires <= ctx.now then
-    expire_numbered_hold(ctx, record, string.sub(owner, 2), hold)
+    expire_numbered_hold(ctx, record, owner, hold)
     return nil
   end
   return hold and hold.expires or nil
@@ -54,27 +55,29 @@ end
 local function first_in_order(ctx, capacity)
   local order = ctx.size
   local entries = redis.pcall('ZRANGE', order, '0', '1', 'WITHSCORES')
+  local head = entries[1]
   if entries.err then
     return nil, key_error(order, 'sorted set', entries)
   elseif #entries == 0 then
     entries = {'next', '0'}
-  elseif entries[1] ~= 'next' then
+  elseif head ~= 'next' then
     local rank = redis.call('ZRANK', order, 'next')
     if not rank then
       return nil, redis.error_reply('WRONGTYPE ' .. order .. ' is not a list of numbered permits')
-    elseif tonumber(entries[1]) < capacity then
-      return {entries[1], 0}, nil
+    elseif tonumber(head) < capacity then
+      return {number = head, score = 0}, nil
     end
     entries = redis.call('ZRANGE', order, rank, rank + 1, 'WITHSCORES')
   end
-  local unused = entries[2]
+  -- `entries` has `next` and the member after it, each followed by its score.
+  local _, unused, number, score = unpack(entries)
   if tonumber(unused) >= capacity then
-    return {entries[3], tonumber(entries[4])}, nil
+    return {number = number, score = tonumber(score)}, nil
   end
   redis.call('ZADD', order, unused + 1, 'next')
   redis.call('ZADD', order, unused, unused)
   extend_expiry(order, order_retention())
-  return {unused, 0}, nil
+  return {number = unused, score = 0}, nil
 end
 
 -- Returns how many numbers the set lists after `next`.
@@ -110,7 +113,7 @@ local function find_number(ctx, record, capacity)
       end
       return nil, failure
     end
-    local number, score = entry[1], entry[2]
+    local number, score = entry.number, entry.score
     local in_range = tonumber(number) < capacity
     local held_until = number_held_until(ctx, record, number)
     if not held_until and in_range then

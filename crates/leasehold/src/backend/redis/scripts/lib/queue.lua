@@ -1,13 +1,15 @@
 -- The queue, which is a sorted set of owners scored by ticket, and the steps that both acquire scripts have in common.
 
 -- Parses the arguments that lock/acquire.lua describes. Only the shared kinds have `share` and `capacity`, as strings.
+-- codec::request::Encoder::acquire writes them.
 local function parse_acquire(args)
+  local owner, lease, _, who, options, kind_or_free, share, capacity = unpack(args)
   local claim, action, ticket, check_max, max_waiters, client, mode, channel =
-    string.match(args[5], '^(%S+) (%S+) (%S+) (%S+) (%S+) (%S+) (%S+) (.*)$')
+    string.match(options, '^(%S+) (%S+) (%S+) (%S+) (%S+) (%S+) (%S+) (.*)$')
   return {
-    owner = args[1], lease = args[2], who = args[4], claim = claim, waits = action == 'wait',
+    owner = owner, lease = lease, who = who, claim = claim, waits = action == 'wait',
     ticket = ticket ~= '0' and ticket, check_max = check_max, max_waiters = tonumber(max_waiters), client = client,
-    mode = mode, channel = channel, until_free = args[6] == 'free', share = args[7], capacity = args[8],
+    mode = mode, channel = channel, until_free = kind_or_free == 'free', share = share, capacity = capacity,
     -- A minute beyond the latest liveness deadline that this request can set. It is formatted once for all its uses.
     side_key_ttl = format_int(math.ceil(check_max * 1.125) + 60300),
   }
@@ -122,8 +124,8 @@ local function enqueue(ctx, request, stored, will_serve, gone, min_ticket)
   end
   local ticket = request.ticket or stored.ticket
   if not ticket then
-    local last = redis.call('ZRANGE', ctx.queue, '-1', '-1', 'WITHSCORES')[2]
-    local least = math.max((tonumber(last) or 0) + 1, min_ticket or 0)
+    local last_ticket = redis.call('ZRANGE', ctx.queue, '-1', '-1', 'WITHSCORES')[2]
+    local least = math.max((tonumber(last_ticket) or 0) + 1, min_ticket or 0)
     ticket = least > ctx.now and format_int(least) or ctx.stamp
   end
   -- A barrier waiter may have been moved behind a departing party, and stays there. Any other waiter returns to its
@@ -155,8 +157,8 @@ end
 -- neither side key exists. The first write is ZADD, which a full server rejects.
 local function append_waiter(ctx, request, remaining, is_first)
   local last = is_first and {} or redis.pcall('ZRANGE', ctx.queue, '-1', '-1', 'WITHSCORES')
-  if last.err or (tonumber(last[2]) or 0) >= ctx.now
-    or redis.call('ZADD', ctx.queue, 'NX', ctx.stamp, request.owner) == 0 then
+  local last_ticket = tonumber(last[2]) or 0
+  if last.err or last_ticket >= ctx.now or redis.call('ZADD', ctx.queue, 'NX', ctx.stamp, request.owner) == 0 then
     return nil
   end
   redis.call('HSET', ctx.waiters, 'w:' .. request.owner, format_waiter(ctx, request),

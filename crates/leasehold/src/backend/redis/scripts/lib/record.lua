@@ -7,7 +7,7 @@
 --   resting  r<us>, if the lock was released before its minimum hold time and stays taken until then
 --   leader   o<owner> <value>, if the holder is the leader of an election
 
--- All arguments are strings.
+-- All arguments are strings. codec::fields::metadata_item reads the items.
 local function format_metadata(token_str, since, lease)
   return 't' .. token_str .. ' s' .. since .. ' l' .. lease
 end
@@ -49,18 +49,20 @@ local function read_lock_fields(name)
     return {}
   end
   local fields = redis.call('HMGET', name, 'owner', 'f', 'who')
-  return math.max(#fields[1], #fields[2], #(fields[3] or '')) <= max_length() and fields or {}
+  local owner, metadata, who = fields[1], fields[2], fields[3]
+  return math.max(#owner, #metadata, #(who or '')) <= max_length() and fields or {}
 end
 
 -- Reads a key of any type and returns {owner, has_prefix, metadata, who}. `owner` is nil if the key cannot be a lock
 -- record. `has_prefix` says whether the owner field begins with o, as it does in every record of this library.
 local function read_lock_record(name)
   local fields = read_lock_fields(name)
+  local owner, metadata, who = fields[1], fields[2], fields[3]
   return {
-    owner = fields[1] and string.sub(fields[1], 2),
-    has_prefix = string.sub(fields[1] or '', 1, 1) == 'o',
-    metadata = fields[2] or '',
-    who = fields[3] or '',
+    owner = owner and string.sub(owner, #'o' + 1),
+    has_prefix = string.sub(owner or '', 1, #'o') == 'o',
+    metadata = metadata or '',
+    who = who or '',
   }
 end
 
@@ -75,7 +77,7 @@ local function is_held(name, record)
 end
 
 -- Returns the four reply fields that describe a holder: state, owner, metadata and who. The state is 'ours' (held),
--- 'resting', the type of a foreign value, or '' if the key is absent.
+-- 'resting', the type of a foreign value, or '' if the key is absent. codec::fields::Fields::holder reads them.
 local function describe_holder(name, record)
   if is_held(name, record) then
     return 'ours', record.owner, record.metadata, record.who

@@ -17,6 +17,7 @@ end
 -- or the server is too old. A denied command counts as no waiter.
 local function redisson_is_waiting(name, in_cluster)
   local channel = redisson_channel(name)
+  -- Each reply is {channel, count}.
   return (redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or 0) > 0
     or in_cluster and redis.REDIS_VERSION_NUM and (redis.pcall('PUBSUB', 'SHARDNUMSUB', channel)[2] or 0) > 0
 end
@@ -68,7 +69,8 @@ local function count_redisson_waiters(name)
     local command = {'PUBSUB', verb, redisson_channel(name), redisson_name('redisson_rwlock:', name)}
     -- On Redis 6, optional_call cannot return a list.
     local counts = (redis.acl_check_cmd and optional_call or redis.pcall)(unpack(command)) or {}
-    total = total + (counts[2] or 0) + (counts[4] or 0)
+    local lock_subscribers, rw_lock_subscribers = counts[2], counts[4]
+    total = total + (lock_subscribers or 0) + (rw_lock_subscribers or 0)
   end
   return total
 end

@@ -1,10 +1,13 @@
 -- The steps that both release scripts have in common.
 
 -- Parses the arguments that lock/release.lua describes. A plain release has only the first two.
+-- codec::request::Encoder::release writes them.
 local function parse_release(args)
+  local owner, _, _, tombstone_ttl, target, expected, channel, min_hold, kind_or_redisson = unpack(args)
   return {
-    owner = args[1], tombstone_ttl = args[4] ~= '0' and args[4], target = args[5] or 'own', expected = args[6],
-    channel = args[7] ~= '' and args[7], min_hold = tonumber(args[8] or 0), redisson = args[9] == 'redisson',
+    owner = owner, tombstone_ttl = tombstone_ttl ~= '0' and tombstone_ttl, target = target or 'own',
+    expected = expected, channel = channel ~= '' and channel, min_hold = tonumber(min_hold or 0),
+    redisson = kind_or_redisson == 'redisson',
   }
 end
 

@@ -62,20 +62,22 @@ local function own_hold_reply(ctx, request, record, stored, hold, grants)
   -- A polling client normally learns of its grant here. Any other client may have missed a reply or a message.
   local holds = holds_if_few(ctx, record, not is_in_mailbox(stored, request.owner))
   grants = grants .. ' ' .. list_caller_grants(ctx, new_outcome(), holds, request.owner)
-  local unclaimed = hold.state == 'g' and 1 or 0
-  return {'held', ctx.now, 0, grants, hold.token, ms_until(hold.expires, ctx.now), unclaimed, number_of(hold)}
+  local more, unclaimed = 0, hold.state == 'g' and 1 or 0
+  return {'held', ctx.now, more, grants, hold.token, ms_until(hold.expires, ctx.now), unclaimed, number_of(hold)}
 end
 
 -- Gives the caller its share with the full lease, or lets it pass a latch. Returns the reply, which may be an error.
 local function admit(ctx, request, record, grants)
   local share = tonumber(request.share)
+  local more, unclaimed = 0, 0
   if share == 0 then
     require_writable(ctx.name)
-    return {'held', ctx.now, 0, grants, 0, 0, 0}
+    local token, remaining = 0, 0
+    return {'held', ctx.now, more, grants, token, remaining, unclaimed}
   end
   --@include add_hold
   local token, failure = add_hold(ctx, record, request.owner, 'h', share, request.lease, request.lease, request.who)
-  return failure or {'held', ctx.now, 0, grants, token, request.lease, 0, record.number}
+  return failure or {'held', ctx.now, more, grants, token, request.lease, unclaimed, record.number}
 end
 
 -- Returns the reply for a caller that the hand-over `outcome` has not served. `refusal` is its tag if the caller does
@@ -93,15 +95,16 @@ local function unserved_reply(ctx, request, record, stored, outcome, holds, gran
   if outcome.truncated and fits then
     remaining = -2
   end
-  local reply = {refusal, ctx.now, outcome.more and 1 or 0, grants, remaining, state, holder, metadata, who}
+  local more = outcome.more and 1 or 0
   if request.waits then
     write_liveness(ctx, request, remaining)
-    reply[1], reply[10] = 'queued', ticket
-    reply[11], reply[12], reply[13] = queue_status(ctx, request, stored)
+    local rank, missing, subscribers = queue_status(ctx, request, stored)
+    return outcome.failure
+      or {'queued', ctx.now, more, grants, remaining, state, holder, metadata, who, ticket, rank, missing, subscribers}
   elseif not outcome.failure then
     require_writable(ctx.name)
   end
-  return outcome.failure or reply
+  return outcome.failure or {refusal, ctx.now, more, grants, remaining, state, holder, metadata, who}
 end
 
 -- Queues the caller unless it only tries, and serves the waiters that fit. `queued` is the length of the queue, and
@@ -118,7 +121,8 @@ local function queue_for_share(ctx, request, record, stored, queued, has_share, 
     request.waits = false
   elseif full then
     local holds = holds_if_few(ctx, record, false)
-    return {'full', ctx.now, 0, grants, describe_blocker(ctx, record, holds, request.check_max)}
+    local more = 0
+    return {'full', ctx.now, more, grants, describe_blocker(ctx, record, holds, request.check_max)}
   end
   -- A new ticket is never older than the latch, even if the server's clock has been stepped back.
   local ticket = enqueue(ctx, request, stored, will_serve, gone, record.born)
@@ -134,7 +138,8 @@ local function queue_for_share(ctx, request, record, stored, queued, has_share, 
   for _, waiter in ipairs(outcome.served) do
     if waiter.owner == request.owner then
       publish_grants(ctx, outcome)
-      return {'held', ctx.now, outcome.more and 1 or 0, grants, waiter.token or 0, waiter.ttl, 1}
+      local more, unclaimed = outcome.more and 1 or 0, 1
+      return {'held', ctx.now, more, grants, waiter.token or 0, waiter.ttl, unclaimed}
     end
   end
   local reply = unserved_reply(ctx, request, record, stored, outcome, holds, grants, ticket, full and 'full' or 'busy')
@@ -145,25 +150,28 @@ end
 -- Runs one request, and returns the reply.
 local function acquire_share(keys, args, now, stamp)
   local request = parse_acquire(args)
-  request.queued_at = args[9] == 'queued' and tonumber(args[10])
-  request.unanswered_for = args[9] == 'unanswered' and tonumber(args[10])
-  local ctx = new_context(keys, args[6], request.client, args[3], now, stamp)
+  local fence_ttl, kind, last_contact, contact_time = args[3], args[6], args[9], args[10]
+  request.queued_at = last_contact == 'queued' and tonumber(contact_time)
+  request.unanswered_for = last_contact == 'unanswered' and tonumber(contact_time)
+  local ctx = new_context(keys, kind, request.client, fence_ttl, now, stamp)
+  local NO_MORE, NO_GRANTS = 0, ''
 
   local stored, side_key_failure = read_stored_owner(ctx, request.owner)
   if side_key_failure then
     return side_key_failure
   elseif stored.tombstone then
-    return {'void', now, 0, ''}
+    return {'void', now, NO_MORE, NO_GRANTS}
   end
   local record, wrong_kind = load_record(ctx, false)
   local grants, passed = read_missed_grants(ctx, request, stored, not wrong_kind)
   if passed then
-    return {'held', now, 0, grants, 0, 0, 0}
+    local token, remaining, unclaimed = 0, 0, 0
+    return {'held', now, NO_MORE, grants, token, remaining, unclaimed}
   elseif wrong_kind then
     return wrong_kind
   elseif ctx.kind == 'b' and may_be_forgotten(ctx, request, stored) then
     require_writable(ctx.name)
-    return {'void', now, 0, grants}
+    return {'void', now, NO_MORE, grants}
   end
 
   local hold = read_hold(ctx, record, request.owner)

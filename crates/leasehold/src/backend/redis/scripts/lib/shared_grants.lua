@@ -2,7 +2,7 @@
 --   m:<client>  the mailbox of a polling client, with ' <owner> <token> <end, us>' for each grant
 --   o:<owner>   until when (us) the owner is known to have passed a barrier
 -- Replies and messages list grants as '<owner> <token> <ttl, ms>', separated by spaces. Latch and barrier waiters get
--- no hold, and their token is 0.
+-- no hold, and their token is 0. codec::message::grants decodes such a list.
 
 local function format_grant(owner, token, time)
   return owner .. ' ' .. format_int(token or 0) .. ' ' .. format_int(time)

@@ -15,6 +15,7 @@
 
 -- Parses an owner's field, or returns nil. `expires` is a number, and the other values are strings. `change` is '' or
 -- '/<change number>'.
+--   <state><share><change><extras> e<expires> t<token> s<since> l<lease> <who>
 local function parse_hold(value)
   local state, share, change, extras, expires, token_str, since, lease, who =
     string.match(value or '', '^(%a)(%d+)([^ +]*)(%S*) e(%d+) t(%d+) s(%d+) l(%d+) ?(.*)$')
@@ -24,6 +25,7 @@ local function parse_hold(value)
   }
 end
 
+-- parse_hold and codec::shares::StoredHold read the result.
 local function format_hold(hold)
   return string.format('%s%s%s%s e%.0f t%s s%s l%s %s',
     hold.state, hold.share, hold.change, hold.extras, hold.expires, hold.token, hold.since, hold.lease, hold.who)
@@ -135,7 +137,9 @@ local function describe_blocker(ctx, record, holds, otherwise)
     local ttl = redis.call('PTTL', ctx.name)
     remaining = ttl > 0 and ttl or remaining
   end
-  return remaining, record.used > 0 and 'several' or '', '', '', ''
+  local state = record.used > 0 and 'several' or ''
+  local owner, metadata, who = '', '', ''
+  return remaining, state, owner, metadata, who
 end
 
 -- Returns whether an inspection may read the whole record in one call.
@@ -146,7 +150,7 @@ end
 -- Returns whether `name` is a shared record whose holds have all expired. The key outlives them if a hold with a longer
 -- lease was released.
 local function is_abandoned(name, now)
-  local earliest = read_shared_kind(name) and tonumber(string.sub(short_field(name, 'first') or '', 2))
+  local earliest = read_shared_kind(name) and tonumber(string.sub(short_field(name, 'first') or '', #'e' + 1))
   if not earliest or earliest > now then
     return false
   end
@@ -162,7 +166,8 @@ local function is_abandoned(name, now)
   -- On Redis 6, optional_call cannot return a list.
   local call = redis.acl_check_cmd and optional_call or redis.pcall
   local sample = not is_small_record(name) and call('HSCAN', name, '0', 'COUNT', '64')
-  return not (has_live_hold(sample and sample[2] or {}) or has_live_hold(redis.call('HGETALL', name)))
+  local sampled_fields = sample and sample[2] or {}
+  return not (has_live_hold(sampled_fields) or has_live_hold(redis.call('HGETALL', name)))
 end
 
 -- Like is_abandoned, but false for a hash that is too large for an inspection.
@@ -189,9 +194,10 @@ local function load_record(ctx, trusted)
   local kind = not trusted and read_shared_kind(ctx.name)
   local fields = (trusted or kind == ctx.kind) and redis.call('HMGET', ctx.name, 'kind', 'used', 'first', 'born')
   if fields and fields[1] == 'leasehold:' .. ctx.kind then
-    record.used = tonumber(string.sub(fields[2] or '', 2)) or 0
-    record.first = tonumber(string.sub(fields[3] or '', 2))
-    record.born = tonumber(string.sub(fields[4] or '', 2)) or 0
+    local used, first, born = fields[2], fields[3], fields[4]
+    record.used = tonumber(string.sub(used or '', #'u' + 1)) or 0
+    record.first = tonumber(string.sub(first or '', #'e' + 1))
+    record.born = tonumber(string.sub(born or '', #'b' + 1)) or 0
     if record.first and record.first <= ctx.now and ctx.kind ~= 'n' then
       --@include purge_expired
       purge_expired(ctx, record)
@@ -324,7 +330,7 @@ end
 
 -- Returns the reply fields used, size, queued, requested and record. used and requested are the record's fields used and
 -- size, and size is a semaphore's size after a resize. Each is '' if absent. record lists all fields and values, or none
--- if the client has to read them in pages.
+-- if the client has to read them in pages. codec::shares::SharedRecord::new decodes the fields.
 local function describe_shares(name, size_key, kind, queued)
   local size = kind == 's' and short_string(size_key) or ''
   local fields = is_small_record(name) and redis.call('HGETALL', name) or {}

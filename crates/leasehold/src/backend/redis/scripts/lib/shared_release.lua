@@ -39,17 +39,22 @@ local function cancelled_reply(ctx, record, outcome, cancelled, found)
   local holds = holds_if_few(ctx, record, false)
   local grants = list_caller_grants(ctx, outcome, holds, nil)
   local more = outcome.more and 1 or 0
-  local reply = {'not', ctx.now, more, grants, found, cancelled.queued, cancelled.released_before and 1 or 0}
+  local before = cancelled.released_before and 1 or 0
   if cancelled.waiter and cancelled.queued == 1 and is_blocked(ctx, record, outcome, cancelled.waiter) then
-    reply[8], reply[9], reply[10], reply[11], reply[12] = describe_blocker(ctx, record, holds, -1)
-    reply[13] = cancelled.rank + 1
-    reply[14] = has_smaller_holds(ctx, record, cancelled.waiter.share) and 1 or 0
+    local remaining, state, holder, metadata, who = describe_blocker(ctx, record, holds, -1)
+    local place = cancelled.rank + 1
+    local smaller = has_smaller_holds(ctx, record, cancelled.waiter.share) and 1 or 0
+    return {
+      'not', ctx.now, more, grants, found, cancelled.queued, before,
+      remaining, state, holder, metadata, who, place, smaller,
+    }
   end
-  return reply
+  return {'not', ctx.now, more, grants, found, cancelled.queued, before}
 end
 
 -- Runs one request, and returns the reply.
 local function release_share(ctx, request)
+  local NO_MORE, NO_GRANTS, NOT_QUEUED, NOT_RELEASED_BEFORE = 0, '', 0, 0
   local name, owner, now = ctx.name, request.owner, ctx.now
   local has_own_field = has_field(name, owner)
   local record, wrong_kind = load_record(ctx, has_own_field)
@@ -60,14 +65,15 @@ local function release_share(ctx, request)
   if hold and request.target == 'waiter' then
     --@include require_writable format_grant ms_until
     require_writable(name)
-    return {'not', now, 0, format_grant(owner, hold.token, ms_until(hold.expires, now)), found, 0, 0}
+    local grant = format_grant(owner, hold.token, ms_until(hold.expires, now))
+    return {'not', now, NO_MORE, grant, found, NOT_QUEUED, NOT_RELEASED_BEFORE}
   elseif hold and (request.target == 'own' or hold.token == request.expected) then
     --@include remove_hold record_release notify_evicted
     remove_hold(ctx, record, owner, hold)
     must_serve, broken = record_release(ctx, request)
     if not must_serve then
       notify_evicted(ctx, request)
-      return {'released', now, 0, '', broken}
+      return {'released', now, NO_MORE, NO_GRANTS, broken}
     end
   elseif request.target ~= 'seen' then
     --@include cancel_shared_wait is_exhausted
@@ -81,7 +87,7 @@ local function release_share(ctx, request)
   else
     --@include require_writable
     require_writable(name)
-    return {'not', now, 0, '', found, 0, 0}
+    return {'not', now, NO_MORE, NO_GRANTS, found, NOT_QUEUED, NOT_RELEASED_BEFORE}
   end
 
   --@include new_outcome list_new_grants publish_grants

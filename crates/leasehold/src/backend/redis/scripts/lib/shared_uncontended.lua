@@ -21,7 +21,8 @@ end
 -- Adds the caller's hold to a name without a queue, if its share is free. `record` is the second result of an earlier
 -- call for this name and kind, or nil. Returns the token as a string and the record, or nil.
 local function add_further_hold(keys, offset, request, record, now, stamp)
-  local ctx = new_context({unpack(keys, offset + 1, offset + 5)}, request.kind, client_of(request.owner),
+  local name, fence, queue, waiters, size = unpack(keys, offset + 1, offset + 5)
+  local ctx = new_context({name, fence, queue, waiters, size}, request.kind, client_of(request.owner),
     request.fence_ttl, now, stamp)
   -- The general path answers a request that is late or repeated, and reports a key of the wrong type.
   local is_new = redis.pcall('HEXISTS', ctx.waiters, 'v:' .. request.owner) == 0
@@ -62,8 +63,8 @@ end
 -- Removes the `share` of `owner` from a record that has other holds. Returns false and changes nothing if one of those
 -- may have expired, because only the general path purges them.
 local function shrink_record(name, owner, share, used_field, now)
-  local rest = (tonumber(string.sub(used_field, 2)) or 0) - share
-  local first_expiry = tonumber(string.sub(redis.call('HGET', name, 'first') or '', 2)) or 0
+  local rest = (tonumber(string.sub(used_field, #'u' + 1)) or 0) - share
+  local first_expiry = tonumber(string.sub(redis.call('HGET', name, 'first') or '', #'e' + 1)) or 0
   if rest <= 0 or first_expiry <= now then
     return false
   end
@@ -80,6 +81,7 @@ local function release_if_no_queue(keys, offset, owner, now)
   -- The waiters hash outlives the last waiter by a minute.
   local has_only_waiters_hash = side_keys == 1 and redis.call('TYPE', waiters).ok == 'hash'
   local field = (side_keys == 0 or has_only_waiters_hash) and redis.pcall('HGET', name, owner)
+  -- The start of the format of parse_hold: <state><share><change><extras> e<expires>
   local share, expires = string.match(type(field) == 'string' and field or '', '^%a(%d+)%S* e(%d+) ')
   if not share or tonumber(expires) <= now then
     return false

@@ -1,5 +1,6 @@
 -- The record of a success, which is a string at the key of its slot and at the key of the last success:
 --   leasehold:success <slot> <time, us> <owner> t<token> s<since, us> l<lease, ms>[ a<attempt>]|<who>
+-- codec::slot::parse_success decodes it.
 
 -- `stamp` is the time as a string. The first attempt has no number.
 local function format_success(slot, stamp, owner, metadata, attempt, who)

@@ -42,13 +42,15 @@ local function try_clock_token(fence, fence_ttl, now, stamp)
     end
     return true
   end
-  -- Undo the increment, as ISSUE does. A number that Lua rounds is decremented in two parts.
+  -- Undo the increment, as ISSUE does. A number that Lua rounds is decremented in two parts: `low` is its last
+  -- nine digits, and `high` the rest.
   --@include format_int
   local previous = format_int(count - 1)
   if math.abs(count) >= 2 ^ 53 then
     local text = redis.call('GET', fence)
     local high, low = tonumber(string.sub(text, 1, -10)), string.sub(text, -9) + (count < 0 and 1 or -1)
     local carry = (low < 0 or low == 1e9) and 1 or 0
+    -- Adding 2e9 wraps `low` around and pads it with zeros.
     previous = format_int(high - carry) .. string.sub(format_int(low + 2e9), -9)
   end
   redis.call('SET', fence, previous, 'KEEPTTL')

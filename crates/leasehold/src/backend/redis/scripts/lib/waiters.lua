@@ -14,6 +14,7 @@ end
 
 -- Returns the lease, claim time, kind, share, capacity ('' for an exclusive lock) and client as strings, or nil if the
 -- entry is missing or malformed.
+--   <lease> <claim time> <kind> <share>[/<capacity>] <client> <who>
 local function parse_waiter(entry)
   return string.match(entry or '', '^(%d+) (%d+) (%a) (%d+)/?(%d*) (%S+)')
 end
@@ -32,21 +33,24 @@ end
 -- Given the reply of HGETALL, lists the expired tombstones, mailboxes and barrier marks, and the liveness entries of
 -- clients that have no waiter.
 local function stale_fields(all, now)
+  local PREFIX_LENGTH = #'w:'
   local in_use, stale = {}, {}
   for i = 1, #all, 2 do
-    if string.sub(all[i], 1, 2) == 'w:' then
-      local _, _, _, _, _, client = parse_waiter(all[i + 1])
+    local field, value = all[i], all[i + 1]
+    if string.sub(field, 1, PREFIX_LENGTH) == 'w:' then
+      local _, _, _, _, _, client = parse_waiter(value)
       if client then
         in_use['c:' .. client] = true
       end
     end
   end
   for i = 1, #all, 2 do
-    local prefix = string.sub(all[i], 1, 2)
+    local field, value = all[i], all[i + 1]
+    local prefix = string.sub(field, 1, PREFIX_LENGTH)
     local expires = (prefix == 'v:' or prefix == 'm:' or prefix == 'o:')
-      and (tonumber(string.match(all[i + 1], '%d+$')) or 0)
-    if (expires and expires <= now) or (prefix == 'c:' and not in_use[all[i]]) then
-      stale[#stale + 1] = all[i]
+      and (tonumber(string.match(value, '%d+$')) or 0)
+    if (expires and expires <= now) or (prefix == 'c:' and not in_use[field]) then
+      stale[#stale + 1] = field
     end
   end
   return stale

@@ -1,5 +1,6 @@
 -- Acquires an exclusive lock, joins its queue, or rechecks a wait. It never extends an existing hold.
 --
+-- Rust  codec::request::Encoder::acquire, codec::reply::acquire
 -- KEYS  name, fence, queue, waiters
 -- ARGV  owner, lease (ms), fence_ttl (ms), who ('' if anonymous), options
 --       Only the slow path needs the options, so they share one argument, separated by spaces:

@@ -1,6 +1,7 @@
 -- Gives a handed-off exclusive hold a new owner and a new token. Like a renewal, it extends the hold to the lease and
 -- never shortens it, also when the request is repeated.
 --
+-- Rust  codec::request::Encoder::adopt, codec::reply::ownership
 -- KEYS  name, fence, queue, waiters
 -- ARGV  giver (the previous owner), the giver's token, owner, lease (ms), tombstone_ttl (ms), fence_ttl (ms), who
 -- Replies

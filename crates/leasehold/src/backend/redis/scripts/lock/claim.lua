@@ -1,5 +1,6 @@
 -- Extends a grant of an exclusive lock to its full lease. It never acquires, queues or shortens a hold.
 --
+-- Rust  codec::request::claim, codec::reply::ownership
 -- KEYS  name and, unless the slot is being migrated, waiters
 -- ARGV  owner, lease (ms), renewed | fixed (the lease counts from the grant), who ('' if anonymous)
 -- Replies

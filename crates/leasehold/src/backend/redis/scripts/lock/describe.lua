@@ -1,5 +1,6 @@
 -- Reports what a key contains, whatever its kind, and who waits for it.
 --
+-- Rust  codec::describe
 -- KEYS  name and, if the key can belong to a lock of this library, queue, waiters and size
 -- ARGV  the most waiters to list, and the owner after which to start ('' or no longer queued: at the head)
 -- Reply
@@ -31,11 +32,13 @@ if queued > 0 and max_waiters > 0 and redis.call('TYPE', waiters).ok == 'hash' t
   local start = (after ~= '' and redis.call('ZRANK', queue, after) or -1) + 1
   local members = redis.call('ZRANGE', queue, start, start + max_waiters - 1, 'WITHSCORES')
   for i = 1, #members, 2 do
-    local entry = short_field(waiters, 'w:' .. members[i])
+    local owner, ticket = members[i], members[i + 1]
+    local entry = short_field(waiters, 'w:' .. owner)
     local _, _, kind, share = parse_waiter(entry)
     if kind then
+      -- <lease> <claim time> <kind> <share> <client> <who>
       local who = string.match(entry, '^%S+ %S+ %S+ %S+ %S+ (.*)$')
-      listed[#listed + 1] = {members[i], tonumber(members[i + 1]), kind, share, who or ''}
+      listed[#listed + 1] = {owner, tonumber(ticket), kind, share, who or ''}
     end
   end
 end
@@ -55,5 +58,6 @@ elseif state ~= '' then
   contents = {'foreign', state, preview, digest, redisson_rw_lock(name, state)}
 end
 -- Redisson fails on a key that is not a hash, and does not wait.
-local may_wait = contents[1] ~= 'foreign' or state == 'hash'
+local is_foreign = contents[1] == 'foreign'
+local may_wait = not is_foreign or state == 'hash'
 return {now, redis.call('PTTL', name), queued, listed, may_wait and count_redisson_waiters(name) or 0, contents}

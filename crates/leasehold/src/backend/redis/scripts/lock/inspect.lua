@@ -1,5 +1,6 @@
 -- Reports the holder of an exclusive lock and the length of its queue.
 --
+-- Rust  codec::request::inspect, codec::reply::inspect
 -- KEYS  name, queue
 -- ARGV  none
 -- Replies
@@ -21,9 +22,12 @@ local state, owner, metadata, who = describe_holder(name, read_lock_record(name)
 if state == 'ours' or state == 'resting' or state == '' then
   return {now, remaining, queued, state, owner, metadata, who}
 end
+-- For any other state, owner, metadata and who are ''.
 --@include is_seen_abandoned fingerprint
 if state == 'hash' and is_seen_abandoned(name, now) then
-  return {now, -2, queued, '', '', '', ''}
+  -- Report the key as absent.
+  remaining, state = -2, ''
+  return {now, remaining, queued, state, owner, metadata, who}
 end
 local digest, preview = fingerprint(name, state)
-return {now, remaining, queued, state, preview, digest, ''}
+return {now, remaining, queued, state, preview, digest, who}

@@ -1,5 +1,6 @@
 -- Reports the state of several exclusive locks, with the value that each holder has proclaimed.
 --
+-- Rust  codec::request::observe, codec::reply::observe
 -- KEYS  name, queue and waiters of each lock
 -- ARGV  none
 -- Replies
@@ -36,7 +37,9 @@ for first = 1, #KEYS, 3 do
   elseif state ~= '' and state ~= 'resting' then
     --@include read_shared_kind fingerprint
     kind = read_shared_kind(name)
-    metadata, owner = fingerprint(name, state)
+    -- A foreign value has its preview and fingerprint in the places of the owner and the metadata.
+    local digest, preview = fingerprint(name, state)
+    owner, metadata = preview, digest
   end
   replies[#replies + 1] = {now, remaining, queued, state, owner, metadata, who, kind or '', value and 'v' .. value or ''}
 end

@@ -1,5 +1,6 @@
 -- Stores the value of an election's leader in the record of its hold. The hold is not extended.
 --
+-- Rust  codec::request::proclaim, codec::reply::ownership
 -- KEYS  name
 -- ARGV  owner, value
 -- Replies

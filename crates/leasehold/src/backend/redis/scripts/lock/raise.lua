@@ -2,6 +2,7 @@
 -- send the holder to the end of the queue. A token that is already greater is returned unchanged, so repeated and
 -- concurrent requests get the same one. The hold is not extended.
 --
+-- Rust  codec::request::Encoder::raise_token, codec::reply::ownership
 -- KEYS  name, fence
 -- ARGV  owner, fence_ttl (ms), least (the token that the store has seen)
 -- Replies

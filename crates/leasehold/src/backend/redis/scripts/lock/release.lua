@@ -1,6 +1,7 @@
 -- Releases an exclusive lock, cancels a wait or releases by force, and then hands the lock over. An unusable counter, a
 -- side key of the wrong type or a denied channel never keeps a hold from ending.
 --
+-- Rust  codec::request::Encoder::release, codec::reply::release
 -- KEYS  name, fence, queue, waiters and, in a cluster, a key that never exists
 -- ARGV  owner, fence_ttl (ms), and unless this is a plain release:
 --       client, tombstone_ttl (ms, 0: none), target, expected, channel, min_hold (ms, 0: none),
@@ -26,16 +27,17 @@
 -- First write
 --   DEL, UNLINK, HDEL, ZREM or PEXPIRE, all of which a full server accepts.
 local name, queue, waiters = KEYS[1], KEYS[3], KEYS[4]
-local owner = ARGV[1]
+-- A plain release has no client and no target.
+local owner, fence_ttl, client, target = ARGV[1], ARGV[2], ARGV[3], ARGV[5]
 -- The owner's field proves the hold: no other record has that field, and every way of ending a hold deletes it.
 local holds = redis.pcall('HEXISTS', name, owner) == 1
 
 --@include redisson_is_waiting
 local in_cluster = KEYS[5] ~= nil
-local redisson_waits = (holds or ARGV[5] == 'foreign') and redisson_is_waiting(name, in_cluster)
+local redisson_waits = (holds or target == 'foreign') and redisson_is_waiting(name, in_cluster)
 
 -- The three fast paths are for a plain release by the holder. In the first, no client has waited recently.
-local plain = holds and not ARGV[3] and not redisson_waits
+local plain = holds and not client and not redisson_waits
 local side_keys = plain and redis.call('EXISTS', queue, waiters)
 if side_keys == 0 then
   redis.call('DEL', name)
@@ -54,19 +56,21 @@ if side_keys == 1 and redis.pcall('TYPE', waiters).ok == 'hash' then
 end
 
 --@include new_context parse_waiter parse_liveness client_status grant_lock publish
--- An owner begins with its client's UUID, which has 36 characters.
-local client = ARGV[3] or string.sub(owner, 1, 36)
-local ctx = new_context(KEYS, 'x', client, ARGV[2], now, stamp)
+-- An owner is <client UUID>:<number>.
+local UUID_LENGTH = 36
+client = client or string.sub(owner, 1, UUID_LENGTH)
+local ctx = new_context(KEYS, 'x', client, fence_ttl, now, stamp)
 
 -- Third fast path: the first waiter is live and known to be subscribed. The ranks are strings, because formatting a
 -- number costs as much as a short command.
 local head = plain and redis.pcall('ZRANGE', queue, '0', '0')[1]
 if head then
   --@include count_subscribers
-  local head_client = string.sub(head, 1, 36)
+  local head_client = string.sub(head, 1, UUID_LENGTH)
   local entries = redis.pcall('HMGET', waiters, 'w:' .. head, 'c:' .. head_client)
-  local lease, claim, kind, share = parse_waiter(entries[1])
-  local deadline, mode, channel, has_missed_grant = parse_liveness(entries[2])
+  local waiter_entry, liveness_entry = entries[1], entries[2]
+  local lease, claim, kind, share = parse_waiter(waiter_entry)
+  local deadline, mode, channel, has_missed_grant = parse_liveness(liveness_entry)
   local only_waits_until_free = share == '0'
   local wants_grant = kind == 'x' and not only_waits_until_free and mode == 'c'
   local subscribers = wants_grant and (head_client == client and 1 or count_subscribers(channel)) or 0
@@ -74,10 +78,14 @@ if head then
     redis.call('DEL', name)
     -- If no token can be issued, the slow path finishes the release and notifies the waiter.
     local grant = grant_lock(ctx, head, lease, claim, owner)
+    local delay = 0
     if grant and head_client == client then
-      return {'released', stamp, '', head, grant.metadata, grant.ttl, 0}
+      local broken = ''
+      return {'released', stamp, broken, head, grant.metadata, grant.ttl, delay}
     elseif grant then
-      return publish(channel, grant.message) and {'released', stamp, channel, '', '', 0, 0} or stamp
+      local broken = publish(channel, grant.message)
+      local next_owner, metadata, remaining = '', '', 0
+      return broken and {'released', stamp, broken, next_owner, metadata, remaining, delay} or stamp
     end
   end
 end

@@ -1,5 +1,6 @@
 -- Extends exclusive holds of one client, and never shortens one. An error on one key does not affect the others.
 --
+-- Rust  codec::request::renew, codec::reply::renew
 -- KEYS  the name of each lock
 -- ARGV  client, the owners' numbers as one string, and the lease (ms), either once for all locks or once for each
 -- Replies
@@ -12,11 +13,13 @@
 -- First write
 --   PEXPIRE, which a full server accepts.
 --@include expire_later
-local owner_prefix = ARGV[1] .. ':'
+local client, owner_numbers, first_lease = ARGV[1], ARGV[2], ARGV[3]
+local ARGS_BEFORE_LEASES = 2
+local owner_prefix = client .. ':'
 local replies, i, all_extended = {}, 0, true
-for owner_number in string.gmatch(ARGV[2], '%d+') do
+for owner_number in string.gmatch(owner_numbers, '%d+') do
   i = i + 1
-  local name, owner, lease = KEYS[i], owner_prefix .. owner_number, ARGV[2 + i] or ARGV[3]
+  local name, owner, lease = KEYS[i], owner_prefix .. owner_number, ARGV[ARGS_BEFORE_LEASES + i] or first_lease
   -- Check the owner before reading f, because a foreign hash may have a field f of any size.
   local holds = redis.pcall('HEXISTS', name, owner)
   local extended = false

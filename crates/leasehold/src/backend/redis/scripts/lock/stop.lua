@@ -1,6 +1,7 @@
 -- Asks the holder of any kind of hold to finish. The request becomes part of the hold's metadata, so every renewal
 -- returns it and it ends with the hold. A hold keeps its first request.
 --
+-- Rust  codec::request::Encoder::request_stop
 -- KEYS  name
 -- ARGV  owner, reason (percent-encoded), the channel of the owner's client
 -- Reply

@@ -1,5 +1,6 @@
 -- Releases a lock on one server of a quorum, if it has no waiters there. This is a cheaper form of lock/release.lua.
 --
+-- Rust  codec::request::unvote
 -- KEYS  name, queue
 -- ARGV  owner
 -- Replies

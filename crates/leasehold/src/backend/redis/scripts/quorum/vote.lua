@@ -1,6 +1,7 @@
 -- Acquires a lock on one server of a quorum, and never queues. A repeated request gets the same token and extends
 -- nothing.
 --
+-- Rust  codec::request::Encoder::vote, codec::reply::vote
 -- KEYS  name, fence, waiters, born (holds `<run ID> <us>`: when this server process was first asked for a vote)
 -- ARGV  owner, lease (ms), fence_ttl (ms), who, least (the smallest acceptable token)
 -- Replies
@@ -23,12 +24,13 @@ local now, stamp = server_time()
 -- also names the process. The run ID comes from the server, because the request may have been built for its previous
 -- process. A server that reports no run ID counts as new at every vote.
 local run_id = string.match(redis.call('INFO', 'server'), 'run_id:(%w+)')
--- GET would copy all of a long foreign string.
-local stored = optional_call('GETRANGE', born_key, '0', '127') or redis.pcall('GET', born_key)
+-- GET would copy all of a long foreign string. The range is in strings, which need no formatting.
+local MAX_LENGTH, LAST_BYTE = 128, '127'
+local stored = optional_call('GETRANGE', born_key, '0', LAST_BYTE) or redis.pcall('GET', born_key)
 if type(stored) == 'table' then
   return stored
 end
-local stored_run_id, stored_time = string.match(string.sub(stored or '', 1, 128), '^(%w+) (%d+)$')
+local stored_run_id, stored_time = string.match(string.sub(stored or '', 1, MAX_LENGTH), '^(%w+) (%d+)$')
 local born_str = stored_run_id == run_id and stored_time
 
 -- Fast path: there is no holder, no client has waited recently, and the token can be `least`. Timestamps of equal

@@ -1,6 +1,7 @@
 -- Acquires a share of a read-write lock or semaphore or a numbered permit, waits at a latch or barrier, or rechecks a
 -- wait.
 --
+-- Rust  codec::request::Encoder::acquire, codec::reply::acquire
 -- KEYS  name, fence, queue, waiters, size
 -- ARGV  the five arguments of lock/acquire.lua, then kind, share, capacity (as this client knows it)
 --       The share is 0 for a latch or barrier. The capacity of a barrier is its number of parties.

@@ -2,6 +2,7 @@
 -- takes effect once, even if a copy of the request arrives late: a hold stores the number of its last change, and the
 -- other operations use a new owner and leave a tombstone for it.
 --
+-- Rust  codec::request::Encoder::change, codec::reply::change
 -- KEYS  name, fence, queue, waiters, size
 -- ARGV  client, fence_ttl (ms), owner, operation, amount, capacity, latch_ttl (ms, 0: none), kind, change number
 --       The operation is one of:
@@ -44,7 +45,8 @@ local function accept(value, is_repeated)
 end
 
 local function reject(value)
-  return {'busy', now, 0, '', value}
+  local more, grants = 0, ''
+  return {'busy', now, more, grants, value}
 end
 
 -- Stores the reply for a copy of this request.
@@ -56,7 +58,8 @@ local function change_share()
   local hold = parse_hold(redis.call('HGET', name, owner))
   require_writable(name)
   if not hold then
-    return {'no', now, 0, '', 'absent'}
+    local more, grants = 0, ''
+    return {'no', now, more, grants, 'absent'}
   end
   local remaining = ms_until(hold.expires, now)
   local last_change = tonumber(string.match(hold.change, '^/(%d+)') or 0)

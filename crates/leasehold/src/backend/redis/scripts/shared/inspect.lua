@@ -1,5 +1,6 @@
 -- Reports the holders of a shared kind and the length of its queue.
 --
+-- Rust  codec::request::inspect_shared, codec::reply::inspect_shared
 -- KEYS  name, queue, size
 -- ARGV  kind
 -- Replies
@@ -19,4 +20,6 @@ if stored_kind == kind then
 elseif redis.call('EXISTS', name) == 1 and not (stored_kind and is_seen_abandoned(name, now)) then
   return wrong_kind_reply(name, stored_kind, now)
 end
-return {'there', now, '', kind == 's' and short_string(size_key) or '', queued, '', {}}
+local size = kind == 's' and short_string(size_key) or ''
+local used, requested, record = '', '', {}
+return {'there', now, used, size, queued, requested, record}

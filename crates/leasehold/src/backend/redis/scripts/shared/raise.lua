@@ -1,5 +1,6 @@
 -- Gives a shared hold a token greater than one that a store has seen, like lock/raise.lua.
 --
+-- Rust  codec::request::Encoder::raise_token, codec::reply::ownership
 -- KEYS  name, fence
 -- ARGV  owner, fence_ttl (ms), least (the token that the store has seen)
 -- Replies

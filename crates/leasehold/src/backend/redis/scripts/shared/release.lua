@@ -1,6 +1,7 @@
 -- Releases a share, cancels a wait or releases by force, and then serves the waiters that fit. An unusable counter, a
 -- side key of the wrong type or a denied channel never keeps a hold from ending.
 --
+-- Rust  codec::request::Encoder::release, codec::reply::release
 -- KEYS  name, fence, queue, waiters, size
 -- ARGV  all eight of lock/release.lua, then kind. The target is own, waiter or seen, and min_hold is ignored.
 -- Replies
@@ -14,13 +15,13 @@
 -- First write
 --   HDEL, DEL, ZREM or PEXPIRE, all of which a full server accepts. The script does not depend on the HSET that a purge
 --   may try before them.
-local owner, fence_ttl, client, kind = ARGV[1], ARGV[2], ARGV[3], ARGV[9]
+local owner, fence_ttl, client, tombstone_ttl, target, kind = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[5], ARGV[9]
 
 --@include server_time
 local now, stamp = server_time()
 
 -- The fast path, for a release of the caller's own hold that needs no tombstone.
-local is_plain = ARGV[5] == 'own' and ARGV[4] == '0'
+local is_plain = target == 'own' and tombstone_ttl == '0'
 if is_plain and (kind == 's' or kind == 'r') then
   --@include release_if_no_queue
   if release_if_no_queue(KEYS, 0, owner, now) then
