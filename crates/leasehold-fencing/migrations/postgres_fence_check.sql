@@ -395,6 +395,9 @@ $functions$;
     marks_schema CONSTANT text := (SELECT relnamespace::regnamespace FROM pg_class WHERE oid = marks);
     version_label CONSTANT text := '<<leasehold_v([0-9]+)>>';
     version CONSTANT int := substring(functions FROM version_label);
+    -- Matches a comment, or captures a lexeme: a string, a quoted name, a word or a symbol. The start and the end of a
+    -- comment that contains another one count as code.
+    lexeme CONSTANT text := E'-{2}[^\n\r]*|/[*](?:(?!/[*]|[*]/).)*[*]/|(''[^'']*''|"[^"]*"|\\w+|\\S)';
     installed_body text;
     installed_version int;
     template text;
@@ -427,11 +430,15 @@ BEGIN
             -- Every version names its schema, and stops working if that is renamed.
             needs_repair := strpos(installed_body, ' ' || marks_schema || '.fence_') = 0;
         ELSE
-            -- Every second part of the script is the body of a function.
+            -- Every second part of the script is the body of a function. Editors and migration tools change white
+            -- space and comments, so only the lexemes are compared.
             needs_repair := EXISTS (
-                SELECT body FROM unnest(string_to_array(script, '$body$')) WITH ORDINALITY AS parts (body, place)
+                SELECT array_remove(ARRAY(SELECT unnest(regexp_matches(body, lexeme, 'g'))), NULL)
+                FROM unnest(string_to_array(script, '$body$')) WITH ORDINALITY AS parts (body, place)
                 WHERE place % 2 = 0
-                EXCEPT SELECT prosrc FROM pg_proc WHERE pronamespace = marks_schema::regnamespace);
+                EXCEPT
+                SELECT array_remove(ARRAY(SELECT unnest(regexp_matches(prosrc, lexeme, 'g'))), NULL)
+                FROM pg_proc WHERE pronamespace = marks_schema::regnamespace AND starts_with(proname, 'fence_'));
         END IF;
         IF needs_repair THEN
             RAISE 'fence_check or a related function is missing, was changed or names another schema, and was not '

@@ -59,6 +59,7 @@ impl<DB: Dialect> SqlFence<DB> {
     }
 
     /// Like [`migrate`](Self::migrate), but also fails if a routine is missing or damaged, and cannot be installed.
+    /// Changes to white space and comments do not count as damage, except for nested block comments.
     ///
     /// # Errors
     ///

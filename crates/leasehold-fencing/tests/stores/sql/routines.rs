@@ -19,13 +19,15 @@ const POSTGRES_FUNCTIONS: &str = include_str!("../../../migrations/postgres_fenc
 const MYSQL_CHECK: &str = include_str!("../../../migrations/mysql_fence_check.sql");
 const MYSQL_PRUNE: &str = include_str!("../../../migrations/mysql_fence_prune.sql");
 
-/// The digest of the routines' files in each version from 2 on. A version that has been released must keep its digest.
+/// The digest of the routines in each version from 2 on. A version that has been released must keep its digest.
 const DIGESTS: [(u32, &str); 2] =
-    [(2, "af9ef95aabd666771ad5c5f47dbcf4d2538bc57e"), (3, "a0a14db61801db7f74895243df4000cbfc9707ad")];
+    [(2, "25a40627143e758b0621651b90f4940b6f5e1573"), (3, "59c739218260d230e2a013f8f673d3c541203748")];
 
 #[test]
 fn changed_routine_has_a_new_version() {
-    let files = [POSTGRES_FUNCTIONS, MYSQL_CHECK, MYSQL_PRUNE];
+    // The database does not store the installer that surrounds the functions, so that part has no version.
+    let without_installer = POSTGRES_FUNCTIONS.split("$functions$").nth(1).unwrap();
+    let files = [without_installer, MYSQL_CHECK, MYSQL_PRUNE];
     let (version, digest) = DIGESTS[DIGESTS.len() - 1];
     assert_eq!(
         sha1_smol::Sha1::from(files.concat()).digest().to_string(),
@@ -169,6 +171,53 @@ async fn migration_that_may_not_repair_the_functions_says_so_in_postgres() {
         assert!(!migration_fails(&fence, &service).await, "{damage}");
         fence.check(&mut service.begin().await.unwrap(), &token("orders/1", 7, 1)).await.unwrap();
     }
+}
+
+/// Installs each of `files` as the owner, and checks whether the file and the crate then accept the functions for a role
+/// that may not replace them.
+async fn assert_accepted_for_a_service(files: &[(&str, String)], expected: bool) {
+    let Some((owner, _database)) = databases::postgres().await else { return };
+    let service = databases::connect_as_new_role(&owner, "GRANT SELECT ON fence_mark TO {role}").await;
+    for (change, file) in files {
+        assert_ne!(file, POSTGRES_FUNCTIONS, "{change}");
+        let changed_file = || raw_sql(AssertSqlSafe(file.as_str()));
+        changed_file().execute(&owner).await.expect(change);
+        assert_eq!(raw_sql(POSTGRES_FUNCTIONS).execute(&service).await.is_ok(), expected, "{change}");
+        assert_eq!(!migration_fails(&PgFence::new("orders"), &service).await, expected, "{change}");
+
+        raw_sql(POSTGRES_FUNCTIONS).execute(&owner).await.unwrap();
+        assert_eq!(changed_file().execute(&service).await.is_ok(), expected, "{change}, run by the service");
+    }
+}
+
+#[tokio::test]
+async fn white_space_and_comments_are_not_damage_in_postgres() {
+    let code: Vec<_> = POSTGRES_FUNCTIONS.lines().filter_map(|line| line.split("--").next()).collect();
+    let files = [
+        ("CRLF", POSTGRES_FUNCTIONS.replace('\n', "\r\n")),
+        ("indented", POSTGRES_FUNCTIONS.replace('\n', "\n\t  ")),
+        ("no blank lines", POSTGRES_FUNCTIONS.replace("\n\n", "\n")),
+        ("no spaces around an operator", POSTGRES_FUNCTIONS.replace(" := ", ":=")),
+        ("no comments", code.join("\n")),
+        ("line comments", POSTGRES_FUNCTIONS.replace("END IF;", "END IF; -- it's /* ours")),
+        ("block comments", POSTGRES_FUNCTIONS.replace("END IF;", "END/** it's\n -- ours **/IF;")),
+    ];
+    assert_accepted_for_a_service(&files, true).await;
+}
+
+#[tokio::test]
+async fn changed_or_commented_out_statement_is_damage_in_postgres() {
+    let files = [
+        ("mark.seq > token_seq", "mark.seq < token_seq"),
+        ("has_warned := true;", "-- has_warned := true;"),
+        ("has_warned := true;", "/* has_warned := true; */"),
+        ("has_warned := true;", "/* /* nested */ has_warned := true; -- */"),
+        ("so it is not kept.\n", "so it is not kept. "),
+        ("'repeatable read'", "'repeatable  read'"),
+        ("NOT FOUND", "NOTFOUND"),
+    ];
+    let files = files.map(|(old, new)| (new, POSTGRES_FUNCTIONS.replace(old, new)));
+    assert_accepted_for_a_service(&files, false).await;
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! Fencing for PostgreSQL.
 
 mod blockers;
+mod functions;
 mod sequential;
 mod sql;
 mod statements;

@@ -27,20 +27,6 @@ pub(super) const AMBIGUOUS_SCHEMA: &str = "
         OR nspname <> 'public' AND source IN ('user', 'database user')
         OR (SELECT count(*) FROM pg_class WHERE relname = 'fence_mark' AND relkind IN ('r', 'p')) > 1)";
 
-/// Returns a query for the functions next to the table whose names start with `fence_`. In each body, it puts the
-/// installer's placeholder back in place of the schema's current name.
-pub(super) fn installed_functions(table: &MarkTable) -> String {
-    format!(
-        "SELECT proname = 'fence_check' AND oidvectortypes(proargtypes) = 'text' AS is_check,
-             replace(replace(prosrc, quote_literal(prefix || 'mark'), '''@schema@.fence_mark'''),
-                 prefix, '@schema@.fence_') AS body
-         FROM pg_proc JOIN pg_class ON relnamespace = pronamespace,
-             concat(relnamespace::regnamespace, '.fence_') AS prefix
-         WHERE pg_class.oid = {}::regclass AND starts_with(proname, 'fence_')",
-        literal(&table.to_string())
-    )
-}
-
 /// The SQL expressions for a token: either placeholders or literals.
 pub(super) struct Values {
     pub(super) resource: String,

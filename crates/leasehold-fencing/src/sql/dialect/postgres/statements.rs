@@ -12,7 +12,7 @@ use sqlx::{
 
 use super::sequential::{self, uses_prepared_statements};
 use super::sql::{self, Floors, Values, has_code};
-use super::{blockers, timeouts};
+use super::{blockers, functions, timeouts};
 use crate::error::FenceError;
 use crate::migration;
 use crate::sql::dialect::driver::{Driver as _, signed_sequence};
@@ -105,26 +105,7 @@ impl Statements for Postgres {
     }
 
     async fn routines(connection: &mut PgConnection, table: &MarkTable) -> Result<Routines, Error> {
-        let rows = raw_sql(AssertSqlSafe(sql::installed_functions(table))).fetch_all(connection).await?;
-        let mut bodies = Vec::new();
-        let mut check = None;
-        for row in &rows {
-            let body: &str = row.try_get("body")?;
-            if row.try_get("is_check")? {
-                check = Some(body);
-            }
-            bodies.push(body);
-        }
-        let definitions = migration::POSTGRES_FUNCTIONS.split("AS $body$").skip(1);
-        let mut expected_bodies = definitions.filter_map(|rest| rest.split("$body$").next());
-        let is_complete = expected_bodies.all(|body| bodies.contains(&body));
-        let Some(check) = check else { return Ok(Routines::Missing) };
-        Ok(match Routines::from_label(check, is_complete) {
-            // Every version names its schema, and stops working if that is renamed.
-            Some(Routines::Outdated) if !check.contains(" @schema@.fence_") => Routines::Missing,
-            // If the function is not ours, the installation fails with an error that says so.
-            state => state.unwrap_or(Routines::Missing),
-        })
+        functions::state(connection, table).await
     }
 
     async fn install_routines(connection: &mut PgConnection, table: &MarkTable) -> Result<(), Error> {
