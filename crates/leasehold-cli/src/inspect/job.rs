@@ -96,7 +96,7 @@ impl<'a> Job<'a> {
             name,
             state: states(status, grace)[0],
             running: status.is_some_and(|job| job.running().is_some()),
-            failed: status.is_some_and(JobStatus::is_failed),
+            failed: status.is_some_and(counts_as_failed),
             overdue: status.is_some_and(|job| job.is_overdue_after(grace)),
             paused: status.is_some_and(|job| job.pause().is_some()),
             retry_due: status.is_some_and(JobStatus::is_retry_due),
@@ -140,12 +140,20 @@ impl<'a> Attempt<'a> {
     }
 }
 
+/// Returns `true` if the job is failed, unless one host could not start a slot that another host is now running.
+pub(super) fn counts_as_failed(job: &JobStatus) -> bool {
+    let unstarted = job.last_failure().map(FailedAttempt::attempt).filter(|attempt| attempt.number() == 0);
+    let has_started_since =
+        unstarted.zip(job.running()).is_some_and(|(unstarted, running)| unstarted.slot() == running.slot());
+    job.is_failed() && !has_started_since
+}
+
 /// Returns the states that apply to a job, starting with the most serious one. There is at least one.
 fn states(status: Option<&JobStatus>, grace: Duration) -> Vec<&'static str> {
     let Some(job) = status else { return vec!["unknown"] };
     let states = [
         (job.is_overdue_after(grace), "overdue"),
-        (job.is_failed(), "failed"),
+        (counts_as_failed(job), "failed"),
         (job.running().is_some(), "running"),
         (job.pause().is_some(), "paused"),
     ];

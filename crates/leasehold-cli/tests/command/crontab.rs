@@ -182,6 +182,33 @@ async fn a_host_without_the_program_keeps_the_failure_of_an_attempt() {
 }
 
 #[tokio::test]
+async fn a_job_that_one_host_cannot_start_is_running_while_another_host_runs_that_slot() {
+    let server = Server::start().await;
+    for (name, failing_job, code, running_slot, state) in [
+        ("same-slot", "/nonexistent", 127, "monday", "running"),
+        ("other-slot", "/nonexistent", 127, "tuesday", "failed"),
+        ("failed-attempt", "exit 3", 3, "monday", "failed"),
+    ] {
+        expect(&server, &["run", name, "--slot", "monday", "-c", failing_job], code).await;
+        let arguments = ["run", name, "--slot", running_slot, "-c", "echo started; exec sleep 600"];
+        let mut other_host = leasehold(&server, &arguments).spawn().unwrap();
+        read_until(&mut other_host.stdout, "started").await;
+
+        let is_failed = state == "failed";
+        let job = expect(&server, &["jobs", name, "--json"], is_failed.into()).await.json_lines().remove(0);
+        assert!(job["state"] == state && job["failed"] == is_failed, "{job}");
+        assert_eq!(job["last_failure"]["exit_code"], code);
+        let metrics = execute(&mut leasehold(&server, &["jobs", name, "--prometheus"])).await.out;
+        let failed = metrics.lines().find(|line| line.starts_with("leasehold_job_failed{")).unwrap();
+        assert!(failed.ends_with(" 1"), "{metrics}");
+
+        send(pid(&other_host), Signal::TERM);
+        wait_for_exit(other_host).await;
+        expect(&server, &["jobs", name], 1).await;
+    }
+}
+
+#[tokio::test]
 async fn cron_records_an_occurrence_that_cannot_start_and_does_not_run_it_too_late() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
     let time = |text| humantime::parse_rfc3339(text).unwrap();
