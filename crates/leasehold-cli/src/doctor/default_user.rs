@@ -8,46 +8,44 @@ use fred::types::Value;
 use super::finding::Finding;
 use crate::connect::RawConnection;
 
-/// The commands as which the server stores the writes of leasehold's scripts.
-const REPLAYED_COMMANDS: [&str; 15] = [
-    "del",
-    "exec",
-    "hdel",
-    "hset",
-    "incr",
-    "incrby",
-    "multi",
-    "persist",
-    "pexpire",
-    "pexpireat",
-    "select",
-    "set",
-    "unlink",
-    "zadd",
-    "zrem",
+/// The commands as which the server stores the writes of leasehold's scripts, each with its ACL categories.
+const REPLAYED_COMMANDS: [(&str, &[&str]); 12] = [
+    ("del", &["@write", "@keyspace", "@slow"]),
+    ("hdel", &["@write", "@hash", "@fast"]),
+    ("hset", &["@write", "@hash", "@fast"]),
+    ("incr", &["@write", "@string", "@fast"]),
+    ("persist", &["@write", "@keyspace", "@fast"]),
+    ("pexpire", &["@write", "@keyspace", "@fast"]),
+    ("pexpireat", &["@write", "@keyspace", "@fast"]),
+    ("select", &["@connection", "@fast"]),
+    ("set", &["@write", "@string", "@slow"]),
+    ("unlink", &["@write", "@keyspace", "@fast"]),
+    ("zadd", &["@write", "@sortedset", "@fast"]),
+    ("zrem", &["@write", "@sortedset", "@fast"]),
 ];
 
-/// The categories that are often denied, and contain none of the commands that scripts run.
-const HARMLESS_CATEGORIES: [&str; 3] = ["admin", "dangerous", "pubsub"];
-
-/// Returns `true` if `rules`, as `ACL GETUSER` reports them, certainly allow all replayed commands.
-fn allows_replay(rules: &str) -> bool {
-    let is_harmless = |denied: &str| match denied.strip_prefix('@') {
-        Some(category) => HARMLESS_CATEGORIES.contains(&category),
-        None => !REPLAYED_COMMANDS.contains(&denied),
-    };
-    rules.starts_with("+@all") && rules.split(' ').filter_map(|rule| rule.strip_prefix('-')).all(is_harmless)
+/// Returns a permission such as `+hset` for each replayed command that `rules`, from `ACL GETUSER`, do not allow.
+fn missing_commands(rules: &str) -> impl Iterator<Item = String> {
+    REPLAYED_COMMANDS.into_iter().filter_map(move |(command, categories)| {
+        let covers_command = |name: &str| name == command || name == "@all" || categories.contains(&name);
+        // A later rule overrides an earlier one.
+        let deciding_rule =
+            rules.rsplit(' ').find(|rule| covers_command(rule.trim_start_matches(['+', '-'])));
+        let is_allowed = deciding_rule.is_some_and(|rule| rule.starts_with('+'));
+        (!is_allowed).then(|| format!("+{command}"))
+    })
 }
 
 /// What is known about the permissions of the user `default`.
-#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(super) enum DefaultUser {
     /// The server has no append-only file, or replays it without checking permissions.
     #[default]
     Irrelevant,
     /// The user may run every command that leasehold's writes need, on every key.
     Sufficient,
-    Restricted,
+    /// The user lacks these permissions.
+    Restricted(Vec<String>),
     /// The server refused `ACL GETUSER`.
     Unknown,
 }
@@ -57,27 +55,42 @@ impl DefaultUser {
         let reply = connection.call(&["ACL", "GETUSER", "default"]).await;
         let Some(fields) = reply.ok().and_then(|reply| reply.into_map().ok()) else { return Self::Unknown };
         let field = |name: &str| fields.get(&name.into()).and_then(Value::as_string);
-        let is_sufficient = field("commands").is_some_and(|rules| allows_replay(&rules))
-            && field("keys").is_some_and(|keys| keys == "~*")
-            // Only Valkey 9.1 and later can restrict a user to some databases.
-            && field("databases").is_none_or(|databases| databases == "alldbs");
-        if is_sufficient { Self::Sufficient } else { Self::Restricted }
+        let mut missing = Vec::new();
+        if field("keys").is_none_or(|keys| keys != "~*") {
+            missing.push("~*".to_owned());
+        }
+        // Only Valkey 9.1 and later can restrict a user to some databases.
+        if field("databases").is_some_and(|databases| databases != "alldbs") {
+            missing.push("alldbs".to_owned());
+        }
+        missing.extend(missing_commands(&field("commands").unwrap_or_default()));
+        if missing.is_empty() { Self::Sufficient } else { Self::Restricted(missing) }
     }
 
     /// `replica` is the address of the server, unless it is the primary.
-    pub(super) fn check(self, replica: Option<&str>) -> Option<Finding> {
+    pub(super) fn check(&self, replica: Option<&str>) -> Option<Finding> {
         const WHAT: &str = "default user";
-        // A whole `user default` line would replace the login of the clients that use this user.
-        const ADVICE: &str = "a restart can drop locks and the records of jobs unless that user may write to every key, \
-            even if it is disabled: add \"~* +@all\" to the end of its existing rule";
         let place = replica.map(|address| format!(" on {address}")).unwrap_or_default();
         match self {
             Self::Irrelevant => None,
             Self::Sufficient => Some(Finding::ok(WHAT, format!("can replay the append-only file{place}"))),
-            Self::Restricted => Some(Finding::warn(WHAT, format!("is restricted{place}"), ADVICE)),
+            Self::Restricted(missing) => {
+                Some(Finding::warn(WHAT, format!("is restricted{place}"), advice(missing)))
+            }
             Self::Unknown => {
-                Some(Finding::warn(WHAT, format!("unknown{place} without +acl|getuser"), ADVICE))
+                let all: Vec<_> = ["~*".to_owned()].into_iter().chain(missing_commands("-@all")).collect();
+                Some(Finding::warn(WHAT, format!("unknown{place} without +acl|getuser"), advice(&all)))
             }
         }
     }
+}
+
+/// A whole `user default` line would replace the login of the clients that use this user. `+@all` would give them
+/// commands that were denied on purpose.
+fn advice(permissions: &[String]) -> String {
+    format!(
+        "a restart can drop locks and the records of jobs unless that user may write them: add \"{}\" to the end of \
+         its existing rule. If the user is off, also add \"+@all\", which covers the data of other programs",
+        permissions.join(" ")
+    )
 }

@@ -151,9 +151,9 @@ impl ServerInfo {
         Ok(server)
     }
 
-    /// Redis 6 and Redis 8.8 are known to replay the file without checking permissions. Valkey reports Redis 7.2.
+    /// Redis 6, and Redis 8.6 or later, replay the file without checking permissions. Valkey reports Redis 7.2.
     fn may_replay_as_default_user(&self) -> bool {
-        version(&self.info, "redis_version").is_none_or(|version| ((7, 0)..(8, 8)).contains(&version))
+        version(&self.info, "redis_version").is_none_or(|version| ((7, 0)..(8, 6)).contains(&version))
     }
 
     pub(super) fn is_kvrocks(&self) -> bool {

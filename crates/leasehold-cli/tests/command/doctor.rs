@@ -100,7 +100,7 @@ async fn mentions_the_default_user_if_a_restart_may_need_its_permissions() {
     assert_eq!(admin.call(&["CONFIG", "SET", "appendonly", "yes"]).await.error(), None);
     let denied = doctor(server.url()).await;
     assert_eq!(denied.code, Some(0), "{denied:?}");
-    if !server.version().starts_with("valkey") && !((7, 0)..(8, 8)).contains(&server.version_number()) {
+    if !server.version().starts_with("valkey") && !((7, 0)..(8, 6)).contains(&server.version_number()) {
         assert!(!denied.out.contains("default user"), "{denied:?}");
         return;
     }
@@ -112,10 +112,22 @@ async fn mentions_the_default_user_if_a_restart_may_need_its_permissions() {
         (&["~*", "+@all", "-hset"], "warn: is restricted"),
         (&["~*", "+@all", "-flushall"], "ok: can replay the append-only file"),
         (&["~*", "+@all", "-@dangerous"], "ok: can replay the append-only file"),
+        (&["~*", "+@write", "+select"], "ok: can replay the append-only file"),
+        (&["~*", "+@all", "-@list"], "ok: can replay the append-only file"),
         (&["~*", "&*", "+@all"], "ok: can replay the append-only file"),
     ] {
         let command = [&["ACL", "SETUSER", "default", "reset"][..], rules].concat();
         assert_eq!(admin.call(&command).await.error(), None);
         assert_eq!(doctor(server.admin_url()).await.finding("default user", None), expected, "{rules:?}");
     }
+
+    // The advice adds only what is missing, so it keeps the login and the other restrictions.
+    let set_user = ["ACL", "SETUSER", "default"];
+    let rules = ["reset", "on", ">secret", "~app:*", "+@all", "-flushall", "-@hash"];
+    assert_eq!(admin.call(&[&set_user[..], &rules].concat()).await.error(), None);
+    let restricted = doctor(server.admin_url()).await;
+    assert!(restricted.out.contains(r#"add \"~* +hdel +hset\""#), "{restricted:?}");
+    assert!(!restricted.out.contains("user default"), "{restricted:?}");
+    assert_eq!(admin.call(&[set_user, ["~*", "+hdel", "+hset"]].concat()).await.error(), None);
+    assert!(doctor(server.admin_url()).await.finding("default user", None).starts_with("ok"));
 }
