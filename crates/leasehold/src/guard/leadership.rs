@@ -44,6 +44,7 @@ impl Published {
 impl Leadership {
     /// Publishes `value`, and starts the task that checks it once per `lease`.
     pub(crate) async fn begin(guard: Guard, value: &str, lease: Duration) -> Result<Self, Error> {
+        guard.record.mark_leadership();
         engine::proclaim(&guard.driver.context, &guard.record, value).await?;
         let shared = Arc::new(tokio::sync::Mutex::new(value.to_owned()));
         guard.driver.keep_leader_value(guard.record.clone(), shared.clone(), lease);

@@ -1,6 +1,6 @@
 //! Detects and reports the loss of a hold.
 
-use tracing::warn;
+use tracing::{info, warn};
 
 use crate::backend::api::Found;
 use crate::base::{HoldState, LostReason, metrics};
@@ -40,7 +40,14 @@ pub(crate) fn lose(context: &Context, record: &Record, reason: LostReason) {
     // This comes last, because a tracing subscriber may panic.
     metrics::lost(&record.class, reason);
     let held_for = context.now().since(record.acquired_at);
-    warn!(lock = record.keys.name(), owner = %record.owner, token = record.sequence(), ?held_for, %reason, "lock lost");
+    let lock = record.keys.name();
+    // A leader normally leads until its client is closed. A forked child reports `Closed` too, but has closed nothing.
+    let is_end_of_term = record.is_leadership() && reason == LostReason::Closed && !context.is_forked();
+    if is_end_of_term {
+        info!(lock, owner = %record.owner, token = record.sequence(), ?held_for, %reason, "lock lost");
+    } else {
+        warn!(lock, owner = %record.owner, token = record.sequence(), ?held_for, %reason, "lock lost");
+    }
 }
 
 /// Returns the current state of a hold. A hold past its deadline is marked lost here, even if no timer has fired. So is

@@ -59,6 +59,8 @@ struct Status {
     limit: Limit,
     /// The latest renewal has failed, so a loss at the deadline is reported as `Unreachable` instead of `Expired`.
     renewal_failed: bool,
+    /// The hold is the term of an election's leader.
+    is_leadership: bool,
     /// The number of guards. Re-entry adds one, and the hold is released when the last one is gone.
     guards: u32,
     /// The share that the hold is certain to have on the server.
@@ -112,6 +114,7 @@ impl Record {
                 deadline,
                 limit: spec.limit(now),
                 renewal_failed: false,
+                is_leadership: false,
                 guards: 1,
                 share: spec.share.count,
                 share_change: 0,
@@ -146,6 +149,14 @@ impl Record {
             Ownership::Held { number, .. } if number != self.number() => Ownership::NotHeld(Found::Other),
             _ => ownership,
         }
+    }
+
+    pub(crate) fn is_leadership(&self) -> bool {
+        self.status.lock().is_leadership
+    }
+
+    pub(crate) fn mark_leadership(&self) {
+        self.status.lock().is_leadership = true;
     }
 
     pub(crate) fn min_hold(&self) -> Duration {

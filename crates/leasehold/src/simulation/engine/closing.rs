@@ -88,6 +88,27 @@ fn close_with_holds_and_waiters_logs_no_error_and_leaves_no_task() {
     });
 }
 
+#[test]
+fn close_warns_of_a_lost_hold_unless_it_is_a_leadership() {
+    Rig::run(async |rig| {
+        let logged = || ["INFO  lock lost", "WARN  lock lost"].map(|text| Trace::current().count(text));
+        let election = |name| rig.client.election(name).unwrap();
+        let overdue = election("overdue").max_hold(SECOND).unwrap().campaign("me").await.unwrap();
+        overdue.lost().await;
+        assert_eq!(logged(), [0, 1], "a leader warns of any other loss");
+
+        let _guard = rig.hold("a", LEASE).await;
+        let _leadership = election("idle").campaign("me").await.unwrap();
+        let working = election("working");
+        let close = async {
+            tokio::time::sleep(SECOND).await;
+            rig.client.close_within(LEASE).await;
+        };
+        join!(working.run("me", |_| std::future::pending::<()>()), close).0.unwrap_err();
+        assert_eq!(logged(), [2, 2]);
+    });
+}
+
 /// Plain tokens count the holders, so a grant to the closing client's own waiter would show as a gap.
 #[test]
 fn close_hands_locks_over_to_other_clients() {
