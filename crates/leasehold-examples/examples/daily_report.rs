@@ -1,4 +1,4 @@
-//! Three replicas of a service try to write the daily report at the same time. One gets the lock; the others skip.
+//! Three instances of a service try to write the daily report at the same time. One gets the lock; the others skip.
 //!
 //! ```text
 //! cargo run -p leasehold-examples --example daily_report                        # starts a temporary server
@@ -14,12 +14,16 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     // DEMO ONLY: starts a server if no URL is given. In your program, write `let url = "redis://…".to_owned();`.
     let (url, _server) = leasehold_examples::server_from_args().await?;
 
-    // In production, each replica is a separate process.
-    tokio::try_join!(replica("replica-1", &url), replica("replica-2", &url), replica("replica-3", &url))?;
+    // In production, each instance is a separate process.
+    tokio::try_join!(
+        instance("instance-1", &url),
+        instance("instance-2", &url),
+        instance("instance-3", &url)
+    )?;
     Ok(())
 }
 
-async fn replica(name: &str, url: &str) -> Result<(), Box<dyn std::error::Error>> {
+async fn instance(name: &str, url: &str) -> Result<(), Box<dyn std::error::Error>> {
     // Create one client per process. If the process dies, its locks expire after the lease (30 s by default).
     let client = Client::builder(url).label(name).lease(Duration::from_secs(2)).connect().await?;
 

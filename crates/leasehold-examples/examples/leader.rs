@@ -1,4 +1,4 @@
-//! Three replicas elect a leader. The leader is killed twice, and each successor has a higher term.
+//! Three instances elect a leader. The leader is killed twice, and each successor has a higher term.
 //!
 //! ```text
 //! cargo run -p leasehold-examples --example leader [URL]
@@ -25,12 +25,12 @@ async fn main() -> Result<()> {
     }
     let (url, _server) = server_from_args().await?;
     let mut leaders = election(&url).await?.observe();
-    let mut replicas = Vec::from(Replica::start_three(&[("LEASEHOLD_URL", &url)]).await?);
+    let mut instances = Vec::from(Replica::start_three(&[("LEASEHOLD_URL", &url)]).await?);
 
     let mut leader = next_leader(&mut leaders).await?;
-    while replicas.len() > 1 {
-        let index = replicas.iter().position(|replica| replica.name() == leader.value());
-        replicas.remove(index.ok_or("the leader is not one of the replicas")?).kill().await?;
+    while instances.len() > 1 {
+        let index = instances.iter().position(|instance| instance.name() == leader.value());
+        instances.remove(index.ok_or("the leader is not one of the instances")?).kill().await?;
         let killed = Instant::now();
         let previous = leader.term();
         replica::print("observer", &format!("killed {} with SIGKILL", leader.value()));
@@ -43,8 +43,8 @@ async fn main() -> Result<()> {
             &format!("the term rose by {rise}, {:.1?} after the kill", killed.elapsed()),
         );
     }
-    for replica in replicas {
-        replica.stop().await?;
+    for instance in instances {
+        instance.stop().await?;
     }
     Ok(())
 }

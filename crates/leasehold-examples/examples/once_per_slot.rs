@@ -1,4 +1,4 @@
-//! Three replicas of a service start the nightly report, one of them after the report has finished. It runs once.
+//! Three instances of a service start the nightly report, one of them after the report has finished. It runs once.
 //!
 //! ```text
 //! cargo run -p leasehold-examples --example once_per_slot                        # starts a temporary server
@@ -20,22 +20,22 @@ async fn main() -> Result<(), Box<dyn Error>> {
     // DEMO ONLY: the record is kept for 7 days by default. A short retention lets you run the example again.
     let slot = Slot::named("2031-05-17")?.retention(Duration::from_secs(5))?;
 
-    // In production, each replica is a separate process.
-    tokio::try_join!(replica("replica-1", &url, &slot), replica("replica-2", &url, &slot))?;
+    // In production, each instance is a separate process.
+    tokio::try_join!(instance("instance-1", &url, &slot), instance("instance-2", &url, &slot))?;
     sleep(Duration::from_secs(1)).await;
-    println!("replica-3 starts late, when the lock is free again");
-    replica("replica-3", &url, &slot).await
+    println!("instance-3 starts late, when the lock is free again");
+    instance("instance-3", &url, &slot).await
 }
 
-async fn replica(name: &str, url: &str, slot: &Slot) -> Result<(), Box<dyn Error>> {
+async fn instance(name: &str, url: &str, slot: &Slot) -> Result<(), Box<dyn Error>> {
     let client = Client::builder(url).label(name).connect().await?;
     let lock =
-        client.lock("lock:nightly-report")?.on_wait(|_| println!("another replica waits for the lock"));
+        client.lock("lock:nightly-report")?.on_wait(|_| println!("another instance waits for the lock"));
 
     // `once` waits for the lock, so it takes over if the holder fails. With `no_wait`, it fails as busy instead.
     match lock.once(slot, |held| write_report(name, held)).await?.into_result()? {
         Some(pages) => println!("{name} wrote {pages} pages and closed the slot"),
-        None => println!("{name} skips the report, which another replica has written"),
+        None => println!("{name} skips the report, which another instance has written"),
     }
     Ok(())
 }

@@ -47,18 +47,18 @@ async fn write_report(held: Held, attempt: SlotAttempt) -> std::io::Result<()> {
 async fn main() -> Result<()> {
     if let Some(name) = replica::name() {
         println!("ready");
-        // The parent closes standard input to stop a replica. A service would wait for `SIGTERM`.
+        // The parent closes standard input to stop an instance. A service would wait for `SIGTERM`.
         return serve(&std::env::var("LEASEHOLD_URL")?, &name, tokio::io::stdin().read_u8()).await;
     }
     let (url, _server) = leasehold_examples::server_from_args().await?;
     timeout(Duration::from_secs(60), demonstrate(&url)).await?
 }
 
-/// DEMO ONLY: starts the replicas, kills the one that runs the second report, and checks the result.
+/// DEMO ONLY: starts the instances, kills the one that runs the second report, and checks the result.
 async fn demonstrate(url: &str) -> Result<()> {
     let lock = Client::connect(url).await?.lock(JOB)?;
     lock.forget_job().await?;
-    let mut replicas = Replica::start_three(&[("LEASEHOLD_URL", url)]).await?;
+    let mut instances = Replica::start_three(&[("LEASEHOLD_URL", url)]).await?;
     let mut succeeded = Vec::new();
     let mut killed = None;
     let mut has_paused = false;
@@ -68,7 +68,7 @@ async fn demonstrate(url: &str) -> Result<()> {
         let slot = job.last_success().and_then(leasehold::Success::slot_name);
         succeeded.extend(slot.filter(|slot| !succeeded.contains(slot)));
         if let Some(run) = job.running().filter(|_| succeeded.len() == 1 && killed.is_none()) {
-            let victim = replicas.iter_mut().find(|replica| Some(replica.name()) == run.holder().label());
+            let victim = instances.iter_mut().find(|instance| Some(instance.name()) == run.holder().label());
             let victim = victim.ok_or("another program runs this job")?;
             victim.kill().await?;
             replica::print(victim.name(), "is killed");
@@ -88,8 +88,8 @@ async fn demonstrate(url: &str) -> Result<()> {
     }
 
     let mut written = Vec::new();
-    for replica in replicas {
-        written.extend(replica.output().await);
+    for instance in instances {
+        written.extend(instance.output().await);
     }
     written.sort();
     let job = lock.job_status().await?.ok_or("the job has no record")?;

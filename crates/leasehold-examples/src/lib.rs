@@ -1,4 +1,4 @@
-//! Support code for the programs in `examples/`: a temporary server, and child processes that act as the replicas of
+//! Support code for the programs in `examples/`: a temporary server, and child processes that act as the instances of
 //! a service. Applications need none of it.
 
 pub mod replica;

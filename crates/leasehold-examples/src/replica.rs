@@ -1,7 +1,7 @@
-//! Runs copies of the current program as child processes, called replicas.
+//! Runs copies of the current program as child processes, which stand for the instances of a service.
 //!
-//! The parent sends commands to a replica's stdin, one per line. The replica writes two kinds of lines to stdout: log
-//! lines, which start with a tab, and status lines such as `ready` and `done`, which the parent waits for.
+//! The parent sends commands to an instance's stdin, one per line. The instance writes two kinds of lines to stdout:
+//! log lines, which start with a tab, and status lines such as `ready` and `done`, which the parent waits for.
 
 use std::env;
 use std::error::Error;
@@ -17,26 +17,26 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 const NAME_VAR: &str = "LEASEHOLD_EXAMPLE_REPLICA";
 
-/// When the first replica was started. Log timestamps count from this time.
+/// When the first instance was started. Log timestamps count from this time.
 static START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-/// Returns the name of this process if it is a replica, or `None` in the parent.
+/// Returns the name of this process if it is an instance, or `None` in the parent.
 #[must_use]
 pub fn name() -> Option<String> {
     env::var(NAME_VAR).ok()
 }
 
-/// Sends a log line from a replica to the parent, which prints it.
+/// Sends a log line from an instance to the parent, which prints it.
 pub fn log(message: &str) {
     println!("\t{message}");
 }
 
 /// Prints a log line in the parent, with a timestamp and the name of the process.
 pub fn print(process: &str, message: &str) {
-    println!("{:6.2} s  {process:<9}  {message}", START.elapsed().as_secs_f64());
+    println!("{:6.2} s  {process:<10}  {message}", START.elapsed().as_secs_f64());
 }
 
-/// Runs a replica's main loop: calls `handle` for each command until the parent closes stdin.
+/// Runs an instance's main loop: calls `handle` for each command until the parent closes stdin.
 ///
 /// # Errors
 /// If stdin cannot be read or `handle` fails.
@@ -50,7 +50,7 @@ pub async fn serve(mut handle: impl AsyncFnMut(&str) -> Result<()>) -> Result<()
     Ok(())
 }
 
-/// The parent's handle to a replica. Dropping it kills the process.
+/// The parent's handle to an instance. Dropping it kills the process.
 pub struct Replica {
     name: &'static str,
     process: Child,
@@ -59,18 +59,18 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// Starts three replicas with the environment variables `vars`, and waits until they are ready.
+    /// Starts three instances with the environment variables `vars`, and waits until they are ready.
     ///
     /// # Errors
-    /// If a replica cannot be started or exits early.
+    /// If an instance cannot be started or exits early.
     pub async fn start_three(vars: &[(&str, &str)]) -> Result<[Self; 3]> {
         LazyLock::force(&START);
         let start = |name| Self::start(name, vars);
-        let mut replicas = [start("replica-1")?, start("replica-2")?, start("replica-3")?];
-        for replica in &mut replicas {
-            replica.wait_for("ready").await?;
+        let mut instances = [start("instance-1")?, start("instance-2")?, start("instance-3")?];
+        for instance in &mut instances {
+            instance.wait_for("ready").await?;
         }
-        Ok(replicas)
+        Ok(instances)
     }
 
     fn start(name: &'static str, vars: &[(&str, &str)]) -> Result<Self> {
@@ -81,8 +81,8 @@ impl Replica {
             .stdout(Stdio::piped())
             .kill_on_drop(true)
             .spawn()?;
-        let commands = process.stdin.take().ok_or("the replica has no stdin")?;
-        let mut lines = BufReader::new(process.stdout.take().ok_or("the replica has no stdout")?).lines();
+        let commands = process.stdin.take().ok_or("the instance has no stdin")?;
+        let mut lines = BufReader::new(process.stdout.take().ok_or("the instance has no stdout")?).lines();
         let (status_tx, statuses) = mpsc::unbounded_channel();
         tokio::spawn(async move {
             while let Ok(Some(line)) = lines.next_line().await {
@@ -95,24 +95,24 @@ impl Replica {
         Ok(Self { name, process, commands, statuses })
     }
 
-    /// Returns the replica's name.
+    /// Returns the instance's name.
     #[must_use]
     pub fn name(&self) -> &'static str {
         self.name
     }
 
-    /// Sends a command without waiting for the replica to finish it.
+    /// Sends a command without waiting for the instance to finish it.
     ///
     /// # Errors
-    /// If the replica has exited.
+    /// If the instance has exited.
     pub async fn send(&mut self, command: &str) -> Result<()> {
         Ok(self.commands.write_all(format!("{command}\n").as_bytes()).await?)
     }
 
-    /// Waits for the replica's next status line.
+    /// Waits for the instance's next status line.
     ///
     /// # Errors
-    /// If that line is not `expected`, or the replica exits first.
+    /// If that line is not `expected`, or the instance exits first.
     pub async fn wait_for(&mut self, expected: &str) -> Result<()> {
         match self.statuses.recv().await {
             Some(status) if status == expected => Ok(()),
@@ -126,12 +126,12 @@ impl Replica {
     /// # Errors
     /// If the signal cannot be sent.
     pub async fn signal(&self, signal: &str) -> Result<()> {
-        let pid = self.process.id().ok_or("the replica has exited")?.to_string();
+        let pid = self.process.id().ok_or("the instance has exited")?.to_string();
         let status = Command::new("kill").args([&format!("-{signal}"), &pid]).status().await?;
         if status.success() { Ok(()) } else { Err(format!("kill -{signal} failed").into()) }
     }
 
-    /// Kills the replica with `SIGKILL` and waits until it has exited.
+    /// Kills the instance with `SIGKILL` and waits until it has exited.
     ///
     /// # Errors
     /// If the signal cannot be sent.
@@ -139,7 +139,7 @@ impl Replica {
         Ok(self.process.kill().await?)
     }
 
-    /// Closes the replica's stdin, and returns its remaining status lines once it has exited.
+    /// Closes the instance's stdin, and returns its remaining status lines once it has exited.
     pub async fn output(mut self) -> Vec<String> {
         drop(self.commands);
         let mut lines = Vec::new();
@@ -149,7 +149,7 @@ impl Replica {
         lines
     }
 
-    /// Closes the replica's stdin and waits until it has exited.
+    /// Closes the instance's stdin and waits until it has exited.
     ///
     /// # Errors
     /// If its exit status is not zero.

@@ -38,7 +38,7 @@ async fn example_writes_one_report_and_serves_waiters_in_order() {
     let lines: Vec<_> = stdout.lines().filter_map(parse_line).collect();
     let matching = |part: &str| lines.iter().filter(|line| line.message.contains(part)).collect::<Vec<_>>();
 
-    // One replica writes the report, which takes several leases. The others skip it and name the holder.
+    // One instance writes the report, which takes several leases. The others skip it and name the holder.
     let [winner] = matching("writes the report")[..] else { panic!("{stdout}") };
     let skips = matching("skips the report");
     assert_eq!(skips.len(), 2, "{stdout}");
@@ -59,15 +59,15 @@ async fn example_writes_one_report_and_serves_waiters_in_order() {
     );
 
     // Waiters acquire the lock in arrival order, with increasing tokens. The fourth holder is killed.
-    let order = ["replica-3", "replica-1", "replica-2", "replica-3", "replica-1", "replica-2"];
+    let order = ["instance-3", "instance-1", "instance-2", "instance-3", "instance-1", "instance-2"];
     let turns = matching("sends its invoices");
     assert_eq!(turns.iter().map(|turn| turn.process).collect::<Vec<_>>(), order, "{stdout}");
     assert!(turns.windows(2).all(|pair| pair[0].token < pair[1].token), "{stdout}");
     let waits: Vec<_> = matching("waits at position").iter().map(|wait| wait.process).collect();
-    assert_eq!(waits, ["replica-3", "replica-1", "replica-2", "replica-1", "replica-2"], "{stdout}");
+    assert_eq!(waits, ["instance-3", "instance-1", "instance-2", "instance-1", "instance-2"], "{stdout}");
     let [killed] = matching("is killed (SIGKILL)")[..] else { panic!("{stdout}") };
     assert_eq!((killed.process, killed.token), (turns[3].process, turns[3].token), "{stdout}");
     let sent: Vec<_> = matching("sent 2 batches").iter().map(|sent| sent.process).collect();
-    assert_eq!(sent, ["replica-3", "replica-1", "replica-2", "replica-1", "replica-2"], "{stdout}");
+    assert_eq!(sent, ["instance-3", "instance-1", "instance-2", "instance-1", "instance-2"], "{stdout}");
     assert!(matching("lost").is_empty(), "{stdout}");
 }

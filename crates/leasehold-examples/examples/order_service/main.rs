@@ -1,4 +1,4 @@
-//! Three replicas of a shop try to sell the last item in stock. Shows why a lock needs fencing tokens.
+//! Three instances of a shop try to sell the last item in stock. Shows why a lock needs fencing tokens.
 //!
 //! ```text
 //! cargo run --example order_service                                  # SQLite and a temporary Redis server

@@ -1,4 +1,4 @@
-//! Simulates a long pause of a replica, such as a suspended virtual machine.
+//! Simulates a long pause of an instance, such as a suspended virtual machine.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -7,7 +7,7 @@ use leasehold_examples::replica::log;
 
 static ENABLED: AtomicBool = AtomicBool::new(false);
 
-/// Sets whether the next call of [`pause_point`] pauses this replica.
+/// Sets whether the next call of [`pause_point`] pauses this instance.
 pub(crate) fn set_enabled(enabled: bool) {
     ENABLED.store(enabled, Ordering::Relaxed);
 }

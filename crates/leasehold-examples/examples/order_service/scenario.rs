@@ -1,4 +1,4 @@
-//! The parent process: starts the replicas, sends them commands and pauses one. Applications need none of this.
+//! The parent process: starts the instances, sends them commands and pauses one. Applications need none of this.
 
 use std::env;
 use std::error::Error;
@@ -18,38 +18,38 @@ pub(crate) async fn run(url: &str, database: Option<String>) -> Result<()> {
     let database = database.unwrap_or_else(|| file.0.display().to_string());
     let stock = Stock::open(&database).await?;
     stock.reset(1).await?;
-    let mut replicas = Replica::start_three(&[("LEASEHOLD_URL", url), (DATABASE_VAR, &database)]).await?;
+    let mut instances = Replica::start_three(&[("LEASEHOLD_URL", url), (DATABASE_VAR, &database)]).await?;
 
-    println!("\n1. Without a lock, all three replicas read that one item is left, and all three sell it.");
-    for replica in &mut replicas {
-        replica.send("no-lock").await?;
+    println!("\n1. Without a lock, all three instances read that one item is left, and all three sell it.");
+    for instance in &mut instances {
+        instance.send("no-lock").await?;
     }
-    for replica in &mut replicas {
-        replica.wait_for("done").await?;
+    for instance in &mut instances {
+        instance.wait_for("done").await?;
     }
     check_sales(&stock, 3).await?;
 
     println!("\n2. With a lock, the holder is paused until its lease expires, and then writes anyway.");
-    sell_with_paused_holder(&mut replicas, &stock, "lock").await?;
+    sell_with_paused_holder(&mut instances, &stock, "lock").await?;
     check_sales(&stock, 2).await?;
 
     println!("\n3. With a lock and its fencing token, the database rejects the paused holder's write.");
-    sell_with_paused_holder(&mut replicas, &stock, "token").await?;
+    sell_with_paused_holder(&mut instances, &stock, "token").await?;
     check_sales(&stock, 1).await?;
 
     println!();
-    for replica in replicas {
-        replica.stop().await?;
+    for instance in instances {
+        instance.stop().await?;
     }
 
     println!("4. In a rush, orders keep succeeding, and those that would wait too long are refused.");
     crate::rush::run(url, &stock).await
 }
 
-/// Pauses the first replica just before its write, lets the others run, and then resumes it.
-async fn sell_with_paused_holder(replicas: &mut [Replica; 3], stock: &Stock, mode: &str) -> Result<()> {
+/// Pauses the first instance just before its write, lets the others run, and then resumes it.
+async fn sell_with_paused_holder(instances: &mut [Replica; 3], stock: &Stock, mode: &str) -> Result<()> {
     stock.reset(1).await?;
-    let [first, others @ ..] = replicas;
+    let [first, others @ ..] = instances;
     first.send(&format!("{mode} pause")).await?;
     first.wait_for("pause").await?;
     first.signal("STOP").await?;

@@ -1,4 +1,4 @@
-//! The application code that each replica runs.
+//! The application code that each instance runs.
 
 use std::time::Duration;
 
@@ -131,7 +131,7 @@ impl Stock {
     }
 }
 
-/// Sells without a lock. Concurrent replicas can all sell the same item.
+/// Sells without a lock. Concurrent instances can all sell the same item.
 pub(crate) async fn sell_without_lock(stock: &Stock) -> Result<()> {
     let left = stock.read().await?;
     if left == 0 {

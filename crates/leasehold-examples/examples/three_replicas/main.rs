@@ -1,4 +1,4 @@
-//! Runs three replicas of a service as separate processes, and shows that:
+//! Runs three instances of a service as separate processes, and shows that:
 //!
 //! 1. only one of them writes the daily report, and it keeps the lock while it blocks its runtime;
 //! 2. waiters acquire a lock in the order in which they arrived;

@@ -1,4 +1,4 @@
-//! The parent process: starts the replicas, sends them commands and kills one. Applications need none of this.
+//! The parent process: starts the instances, sends them commands and kills one. Applications need none of this.
 
 use std::error::Error;
 use std::time::Duration;
@@ -13,13 +13,13 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 pub(crate) async fn run(url: &str) -> Result<()> {
-    let mut replicas = Replica::start_three(&[("LEASEHOLD_URL", url)]).await?;
+    let mut instances = Replica::start_three(&[("LEASEHOLD_URL", url)]).await?;
 
-    println!("\n1. All three replicas try to write the daily report at the same time.");
-    for replica in &mut replicas {
-        replica.send("report").await?;
+    println!("\n1. All three instances try to write the daily report at the same time.");
+    for instance in &mut instances {
+        instance.send("report").await?;
     }
-    wait_until_done(&mut replicas).await?;
+    wait_until_done(&mut instances).await?;
 
     let client = service::connect(url, "parent").await?;
     let lock = client.lock("lock:invoices")?;
@@ -28,19 +28,19 @@ pub(crate) async fn run(url: &str) -> Result<()> {
     let guard = lock.acquire().await?;
     print("parent", guard.token().sequence(), "acquired lock:invoices");
     for (position, index) in [(1, 2), (2, 0), (3, 1)] {
-        enqueue(&mut replicas[index], &lock, position).await?;
+        enqueue(&mut instances[index], &lock, position).await?;
     }
     guard.release().await?.into_result()?;
-    wait_until_done(&mut replicas).await?;
+    wait_until_done(&mut instances).await?;
 
     println!("\n3. The holder is killed. The next waiter takes over when the lease expires.");
-    let [mut survivors @ .., mut holder] = replicas;
+    let [mut survivors @ .., mut holder] = instances;
     holder.send("invoices 1000").await?;
     while lock.inspect().await?.is_free() {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-    for (position, replica) in (1..).zip(&mut survivors) {
-        enqueue(replica, &lock, position).await?;
+    for (position, instance) in (1..).zip(&mut survivors) {
+        enqueue(instance, &lock, position).await?;
     }
     holder.kill().await?;
     let token = lock.inspect().await?.held().map_or(0, |hold| hold.holder().token());
@@ -49,31 +49,31 @@ pub(crate) async fn run(url: &str) -> Result<()> {
 
     println!();
     client.close_within(Duration::from_secs(5)).await;
-    for replica in survivors {
-        replica.stop().await?;
+    for instance in survivors {
+        instance.stop().await?;
     }
     Ok(())
 }
 
-/// Makes `replica` request the lock, and waits until it is in the queue at `position`.
-async fn enqueue(replica: &mut Replica, lock: &Lock, position: u64) -> Result<()> {
-    replica.send("invoices 2").await?;
+/// Makes `instance` request the lock, and waits until it is in the queue at `position`.
+async fn enqueue(instance: &mut Replica, lock: &Lock, position: u64) -> Result<()> {
+    instance.send("invoices 2").await?;
     loop {
         if let Some(hold) = lock.inspect().await?.held()
             && hold.waiters() == position
         {
             let holder = hold.holder();
             let message = format!("waits at position {position}; the lock is held by {holder}");
-            print(replica.name(), holder.token(), &message);
+            print(instance.name(), holder.token(), &message);
             return Ok(());
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn wait_until_done(replicas: &mut [Replica]) -> Result<()> {
-    for replica in replicas {
-        replica.wait_for("done").await?;
+async fn wait_until_done(instances: &mut [Replica]) -> Result<()> {
+    for instance in instances {
+        instance.wait_for("done").await?;
     }
     Ok(())
 }

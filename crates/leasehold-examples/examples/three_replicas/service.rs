@@ -1,4 +1,4 @@
-//! The application code that each replica runs.
+//! The application code that each instance runs.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ pub(crate) async fn connect(url: &str, label: &str) -> Result<Client, Error> {
     Client::builder(url).label(label).lease(LEASE).connect().await
 }
 
-/// Writes the report, unless another replica is already writing it.
+/// Writes the report, unless another instance is already writing it.
 pub(crate) async fn daily_report(client: &Client) -> Result<(), Error> {
     let lock = client.lock("lock:daily-report")?;
     let guard = match lock.no_wait().acquire().await {
@@ -39,7 +39,7 @@ pub(crate) async fn daily_report(client: &Client) -> Result<(), Error> {
         write_page(page, primes, &guard.token());
     }
 
-    // Any other outcome means that another replica may have worked at the same time. In that case the data is
+    // Any other outcome means that another instance may have worked at the same time. In that case the data is
     // protected only by the fencing token that was sent with each write.
     if guard.release().await? != Outcome::Released {
         log(token, "may have lost the lock before it finished");
@@ -64,7 +64,7 @@ fn write_page(page: u32, primes: u64, token: &Token) {
     log(token.sequence(), &format!("wrote page {page} of the report ({primes} primes)"));
 }
 
-/// Waits for the invoice lock and sends this replica's invoices.
+/// Waits for the invoice lock and sends this instance's invoices.
 pub(crate) async fn send_invoices(client: &Client, batches: u32) -> Result<(), Error> {
     let lock = client.lock("lock:invoices")?;
     // `run` waits without polling. If the lock is lost, it cancels the future at its next await.
