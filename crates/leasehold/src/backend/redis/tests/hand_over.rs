@@ -206,7 +206,7 @@ async fn scan_over_dead_clients_is_bounded() {
     let mut b = Client::new(&server).await;
     b.ensure_subscribed().await;
     let (owner, _) = a.hold(&keys).await;
-    for i in 0..700 {
+    for i in 0..2_200 {
         let dead = Uuid::new_v4();
         admin_call(&mut admin, &["ZADD", &keys.queue().concat(), &i.to_string(), &format!("{dead}:1")]).await;
         let entry = format!("30000 5000 x 1 {dead}");
@@ -216,9 +216,18 @@ async fn scan_over_dead_clients_is_bounded() {
         admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
     }
     let (waiter, _) = b.enqueue(&keys).await;
-    // The waiter is beyond the scan limit of 512 clients, so the hand-over takes a second call.
+    // The waiter is beyond the scan limit of 512 clients, so the hand-over takes further calls.
     assert!(a.release(&keys, owner).await.more_to_grant);
-    assert_eq!(admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 701 - 512);
+    assert_eq!(admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 2_201 - 512);
+    let newcomer = a.new_owner();
+    let reply = a.acquire(&keys, newcomer, Mode::Try).await.unwrap();
+    let AcquireReply::Busy(seen) = reply.body else { panic!("{:?}", reply.body) };
+    assert_eq!(seen.remaining, crate::types::Remaining::Undecided);
+    // A waiter's own recheck serves it, although the scan does not reach it.
+    assert!(expect_held(&b.acquire(&keys, waiter, Mode::Wait(None)).await.unwrap()).2);
+
+    let (next, _) = b.enqueue(&keys).await;
+    assert!(b.release(&keys, waiter).await.more_to_grant);
     let unused = b.new_owner();
-    assert_eq!(single_grant(b.release(&keys, unused).await).unwrap().owner, waiter);
+    assert_eq!(single_grant(b.release(&keys, unused).await).unwrap().owner, next);
 }

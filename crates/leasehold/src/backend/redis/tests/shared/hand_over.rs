@@ -1,7 +1,7 @@
 //! The order in which waiters are granted their shares, and how they are notified.
 
 use super::*;
-use crate::types::Busy;
+use crate::types::{Busy, Remaining};
 
 #[tokio::test]
 async fn unsubscribed_waiter_is_skipped_until_it_rechecks() {
@@ -213,7 +213,7 @@ async fn scan_over_dead_clients_is_bounded() {
     let mut b = Client::new(&server).await;
     b.ensure_subscribed().await;
     let (owner, _) = a.hold_share(&keys, Share::WRITER).await;
-    for i in 0..700 {
+    for i in 0..2_700 {
         let dead = Uuid::new_v4();
         admin_call(&mut admin, &["ZADD", &keys.queue().concat(), &i.to_string(), &format!("{dead}:1")]).await;
         let entry = format!("30000 5000 r 1/{} {dead}", crate::types::limits::RW_CAPACITY);
@@ -223,11 +223,20 @@ async fn scan_over_dead_clients_is_bounded() {
         admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
     }
     let (waiter, _) = b.enqueue_share(&keys, Share::READER).await;
-    // The waiter is beyond the scan limit of 512 clients, so the hand-over takes a second call.
+    // The waiter is beyond the scan limit of 512 clients, so the hand-over takes further calls.
     assert!(a.release(&keys, owner).await.more_to_grant);
-    assert_eq!(admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 701 - 512);
+    assert_eq!(admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 2_701 - 512);
+    let newcomer = a.new_owner();
+    let reply = a.acquire_share(&keys, newcomer, Share::READER, Mode::Try).await.unwrap();
+    let AcquireReply::Busy(seen) = reply.body else { panic!("{:?}", reply.body) };
+    assert_eq!(seen.remaining, Remaining::Undecided);
+    // A waiter's own recheck serves it, although the scan does not reach it.
+    assert!(expect_held(&b.acquire_share(&keys, waiter, Share::READER, Mode::Wait(None)).await.unwrap()).2);
+
+    let (next, _) = b.enqueue_share(&keys, Share::WRITER).await;
+    assert!(b.release(&keys, waiter).await.more_to_grant);
     let unused = b.new_owner();
-    assert_eq!(b.release(&keys, unused).await.grants[0].owner, waiter);
+    assert_eq!(b.release(&keys, unused).await.grants[0].owner, next);
 }
 
 #[tokio::test]
