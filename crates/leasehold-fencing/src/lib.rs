@@ -145,6 +145,6 @@ pub use tokens::Tokens;
 pub use verdict::{Mark, Verdict};
 
 /// Runs the README's examples as doctests.
-#[cfg(all(doctest, feature = "postgres"))]
+#[cfg(all(doctest, feature = "issue", feature = "postgres", feature = "redis"))]
 #[doc = include_str!("../README.md")]
 mod readme {}
