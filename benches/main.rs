@@ -206,7 +206,7 @@ fn measure(mut results: Results, into: Option<PathBuf>) -> Result<(), Failure> {
     let result = result.unwrap_or_else(|_| Err("the benchmark panicked".into()));
     results.seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
     if let Err(reason) = &result {
-        results.missing(&format!("the rest of `{}`", benchmark.name), reason);
+        results.missing("the remaining cases", reason);
     }
     into.map_or(Ok(()), |file| save(&results, &file)).and(result)
 }

@@ -34,8 +34,8 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
         let mut table = empty_table();
         let one_name = capacity(Settings { cluster, ..BASE }).await?;
         let one_item = capacity(Settings { cluster, hold: ITEMS.hold, ..BASE }).await?;
-        table.push("lock, capacity", one_name.cells());
-        table.push("lock, capacity of one of the 50 names", one_item.cells());
+        table.push("Lock, capacity", one_name.cells());
+        table.push("Lock, capacity of one of the 50 names", one_item.cells());
         for &subject in subjects {
             for &(load, settings) in rows {
                 let label = format!("{}, {load}", subject.name());

@@ -27,7 +27,7 @@ pub(super) mod column {
     pub(crate) const THROUGHPUT: [usize; 2] = [2, 3];
     pub(crate) const HOT_RATE: [usize; 2] = [4, 6];
     pub(crate) const HOT_WAIT: [usize; 2] = [5, 7];
-    pub(crate) const GAP: usize = 8;
+    pub(crate) const GAP: usize = 9;
 }
 
 #[derive(Clone, Copy)]
@@ -165,6 +165,7 @@ pub(super) fn table(libraries: &[Library]) -> Table {
             ("p99 wait, 8", "ms", Better::Lower),
             ("Hot lock, 100", "/s", Better::Higher),
             ("p99 wait, 100", "ms", Better::Lower),
+            ("Longest wait, 100", "ms", Better::Lower),
             ("Gap, p50", "ms", Better::Lower),
         ],
     );
@@ -176,6 +177,7 @@ pub(super) fn table(libraries: &[Library]) -> Table {
             cells.push((rates.iter().sum::<f64>() / float(rates.len())).into());
             cells.push(if *starves { Cell::Text("starves".into()) } else { millis(waits, 99) });
         }
+        cells.push(if hot[1].starves { Cell::Text("starves".into()) } else { millis(&hot[1].waits, 100) });
         // The length of a round limits the gaps of a starving contender.
         cells.push(if hot[0].starves { Cell::Text("starves".into()) } else { millis(&hot[0].gaps, 50) });
         table.push(name, cells);

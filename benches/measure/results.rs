@@ -25,7 +25,7 @@ pub(crate) struct Results {
     pub(crate) plots: Vec<Plot>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) curves: Vec<Curves>,
-    /// What could not be measured, and why.
+    /// What could not be measured.
     pub(crate) missing: Vec<String>,
     /// Whether this is a smoke test with fewer rounds.
     #[serde(skip)]
@@ -108,11 +108,10 @@ impl Results {
         self.phrases.insert(name.into(), text);
     }
 
-    /// Records that something could not be measured. The benchmark continues.
+    /// Records that something could not be measured, and prints the reason. The benchmark continues.
     pub(crate) fn missing(&mut self, label: &str, reason: impl Display) {
-        let line = format!("{label}: {reason}").replace('\n', " ");
-        eprintln!("not measured: {line}");
-        self.missing.push(line);
+        eprintln!("not measured: {label}: {reason}");
+        self.missing.push(label.into());
     }
 
     /// Adds a result that has a target. `cause` is the known cause of a miss, or empty.

@@ -51,8 +51,11 @@ fn run(sections: &[Results]) -> Option<String> {
         lines.push(format!("{subject} are from one run of commit `{commit}`, which began at {started} UTC."));
         lines.push(format!("It used {server} on {machine}."));
     }
-    let missing: BTreeSet<_> = sections.iter().flat_map(|results| &results.missing).collect();
-    lines.extend(missing.into_iter().map(|line| format!("Not measured: {line}.")));
+    for Results { benchmark, missing, .. } in sections {
+        for label in BTreeSet::from_iter(missing) {
+            lines.push(format!("The benchmark `{benchmark}` could not complete its measurement of {label}."));
+        }
+    }
     Some(lines.join("\n"))
 }
 

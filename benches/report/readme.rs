@@ -1,6 +1,6 @@
 //! Generates the README's summary of the results.
 
-use crate::measure::{Failure, Results, Table};
+use crate::measure::{Failure, Results};
 
 /// The comments that enclose the generated text.
 const MARKERS: [&str; 2] =
@@ -15,12 +15,32 @@ const LIBRARIES: [(&str, &str); 5] = [
     ("rueidislock", "Go"),
 ];
 
-/// The rows: a label, and the table and column of the results.
-const FIGURES: [(&str, &str, &str); 4] = [
-    ("Acquire and release, delayed link", "delayed", "Pair, p50"),
-    ("Acquire and release, loopback", "loopback", "Pair, p50"),
-    ("One lock with 100 contenders and 1 ms holds, delayed link", "delayed", "Hot lock, 100"),
-    ("p99 wait for that lock", "delayed", "p99 wait, 100"),
+/// A row of the summary, and where the results have its figures.
+struct Figure {
+    label: &'static str,
+    table: &'static str,
+    /// What follows the library's name in the table's first column.
+    row_suffix: &'static str,
+    column: &'static str,
+}
+
+const FIGURES: [Figure; 6] = [
+    Figure::on_loopback("Acquire and release a free lock", "Pair, p50"),
+    Figure::on_loopback("Hand-over to one of 7 waiters", "Gap, p50"),
+    Figure::on_loopback("100 contenders: holds of 1 ms", "Hot lock, 100"),
+    Figure::on_loopback("100 contenders: longest wait", "Longest wait, 100"),
+    Figure {
+        label: "Whole seconds to recover from a server stall",
+        table: "orders, one server",
+        row_suffix: ", half the capacity, with a stall",
+        column: "Full rate after",
+    },
+    Figure {
+        label: "Share of the capacity left under fivefold overload",
+        table: "orders, one server",
+        row_suffix: ", five times the capacity",
+        column: "Of the capacity",
+    },
 ];
 
 /// Returns `readme` with the text between the markers regenerated.
@@ -31,17 +51,23 @@ pub(super) fn update(readme: &str, sections: &[Results]) -> Result<String, Failu
     let titles = LIBRARIES.map(|(library, language)| format!("{library} ({language})"));
     let mut lines =
         vec![format!("| | {} |", titles.join(" | ")), format!("|---|{}", "--:|".repeat(titles.len()))];
-    for (label, table, column) in FIGURES {
-        let table = sections.iter().find_map(|results| results.tables.get(table));
-        lines.extend(table.and_then(|table| row(label, table, column)));
-    }
+    lines.extend(FIGURES.iter().filter_map(|figure| figure.row(sections)));
     Ok(format!("{before}{begin}\n{}\n\n{end}{after}", lines.join("\n")))
 }
 
-fn row(label: &str, table: &Table, title: &str) -> Option<String> {
-    let column = table.columns.iter().position(|column| column.title == title)?;
-    let unit = &table.columns[column].unit;
-    let cells =
-        LIBRARIES.map(|(library, _)| table.cell(library, column).unwrap_or(&f64::NAN.into()).format(unit));
-    Some(format!("| {label} | {} |", cells.join(" | ")))
+impl Figure {
+    const fn on_loopback(label: &'static str, column: &'static str) -> Self {
+        Self { label, table: "loopback", row_suffix: "", column }
+    }
+
+    fn row(&self, sections: &[Results]) -> Option<String> {
+        let table = sections.iter().find_map(|results| results.tables.get(self.table))?;
+        let column = table.columns.iter().position(|column| column.title == self.column)?;
+        let unit = &table.columns[column].unit;
+        let cells = LIBRARIES.map(|(library, _)| {
+            let cell = table.cell(&format!("{library}{}", self.row_suffix), column);
+            cell.map_or_else(|| "–".into(), |cell| cell.format(unit))
+        });
+        Some(format!("| {} | {} |", self.label, cells.join(" | ")))
+    }
 }
