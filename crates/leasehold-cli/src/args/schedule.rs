@@ -184,8 +184,8 @@ pub(crate) struct Cron {
 /// A job is failed from a failure until the next success. If the failed run was for an occurrence or a period, a run
 /// for an earlier or a future slot does not change that state. Neither does a run for a slot whose name is not a time.
 ///
-/// A job whose program could not start does not count as failed while an attempt of the same slot is running, for
-/// example on another host. The metrics still report the failure.
+/// If the latest failure is that the program could not start, the job does not count as failed while an attempt of the
+/// same slot is running, for example on another host. The metrics still report the failure.
 ///
 /// A job is overdue if it has not started within a minute after an occurrence, or during a whole period of --once-per.
 /// The server keeps the job's record for 30 days after that.

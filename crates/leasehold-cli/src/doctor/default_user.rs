@@ -24,16 +24,21 @@ const REPLAYED_COMMANDS: [(&str, &[&str]); 12] = [
     ("zrem", &["@write", "@sortedset", "@fast"]),
 ];
 
-/// Returns a permission such as `+hset` for each replayed command that `rules`, from `ACL GETUSER`, do not allow.
-fn missing_commands(rules: &str) -> impl Iterator<Item = String> {
-    REPLAYED_COMMANDS.into_iter().filter_map(move |(command, categories)| {
-        let covers_command = |name: &str| name == command || name == "@all" || categories.contains(&name);
-        // A later rule overrides an earlier one.
-        let deciding_rule =
-            rules.rsplit(' ').find(|rule| covers_command(rule.trim_start_matches(['+', '-'])));
-        let is_allowed = deciding_rule.is_some_and(|rule| rule.starts_with('+'));
-        (!is_allowed).then(|| format!("+{command}"))
-    })
+/// Returns `true` if the last of `rules` that names `name` or one of its `categories` allows it.
+fn allows(rules: &str, name: &str, categories: &[&str]) -> bool {
+    let applies = |subject: &str| subject == name || subject == "@all" || categories.contains(&subject);
+    let deciding_rule = rules.rsplit(' ').find(|rule| applies(rule.trim_start_matches(['+', '-'])));
+    deciding_rule.is_some_and(|rule| rule.starts_with('+'))
+}
+
+/// Returns the permissions, such as `+hset`, that must be added to the `rules` that `ACL GETUSER` reports.
+fn missing_commands(rules: &str) -> Vec<String> {
+    // `RedisFence` runs the application's commands in a script, so a list of leasehold's own commands is not enough.
+    if !allows(rules, "@write", &[]) {
+        return vec!["+@write".to_owned(), "+select".to_owned()];
+    }
+    let denied = REPLAYED_COMMANDS.iter().filter(|(command, categories)| !allows(rules, command, categories));
+    denied.map(|(command, _)| format!("+{command}")).collect()
 }
 
 /// What is known about the permissions of the user `default`.
@@ -45,7 +50,7 @@ pub(super) enum DefaultUser {
     /// The user may run every command that leasehold's writes need, on every key.
     Sufficient,
     /// The user lacks these permissions.
-    Restricted(Vec<String>),
+    Restricted(String),
     /// The server refused `ACL GETUSER`.
     Unknown,
 }
@@ -64,7 +69,7 @@ impl DefaultUser {
             missing.push("alldbs".to_owned());
         }
         missing.extend(missing_commands(&field("commands").unwrap_or_default()));
-        if missing.is_empty() { Self::Sufficient } else { Self::Restricted(missing) }
+        if missing.is_empty() { Self::Sufficient } else { Self::Restricted(missing.join(" ")) }
     }
 
     /// `replica` is the address of the server, unless it is the primary.
@@ -78,19 +83,18 @@ impl DefaultUser {
                 Some(Finding::warn(WHAT, format!("is restricted{place}"), advice(missing)))
             }
             Self::Unknown => {
-                let all: Vec<_> = ["~*".to_owned()].into_iter().chain(missing_commands("-@all")).collect();
-                Some(Finding::warn(WHAT, format!("unknown{place} without +acl|getuser"), advice(&all)))
+                let advice = advice("~* +@write +select");
+                Some(Finding::warn(WHAT, format!("unknown{place} without +acl|getuser"), advice))
             }
         }
     }
 }
 
-/// A whole `user default` line would replace the login of the clients that use this user. `+@all` would give them
-/// commands that were denied on purpose.
-fn advice(permissions: &[String]) -> String {
+/// Names only additions, because a whole `user default` line would replace the login of that user's clients.
+fn advice(permissions: &str) -> String {
     format!(
-        "a restart can drop locks and the records of jobs unless that user may write them: add \"{}\" to the end of \
-         its existing rule. If the user is off, also add \"+@all\", which covers the data of other programs",
-        permissions.join(" ")
+        "a restart can drop locks, the records of jobs and fenced writes unless that user may write them, even if it \
+         is off: add \"{permissions}\" to the end of its existing rule, and then repeat -flushall or -@dangerous if \
+         the rule has it. If the user is on, its clients gain these permissions, so it needs a password"
     )
 }

@@ -113,7 +113,7 @@ async fn mentions_the_default_user_if_a_restart_may_need_its_permissions() {
         (&["~*", "+@all", "-flushall"], "ok: can replay the append-only file"),
         (&["~*", "+@all", "-@dangerous"], "ok: can replay the append-only file"),
         (&["~*", "+@write", "+select"], "ok: can replay the append-only file"),
-        (&["~*", "+@all", "-@list"], "ok: can replay the append-only file"),
+        (&["~*", "+@keyspace", "+@string", "+@hash", "+@sortedset", "+select"], "warn: is restricted"),
         (&["~*", "&*", "+@all"], "ok: can replay the append-only file"),
     ] {
         let command = [&["ACL", "SETUSER", "default", "reset"][..], rules].concat();
