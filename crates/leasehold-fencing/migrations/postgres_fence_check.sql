@@ -393,7 +393,7 @@ TO PUBLIC;
 $functions$;
     marks CONSTANT regclass := 'fence_mark';
     marks_schema CONSTANT text := (SELECT relnamespace::regnamespace FROM pg_class WHERE oid = marks);
-    version_label CONSTANT text := '<<leasehold_v([0-9]+)>>';
+    version_label CONSTANT text := 'leasehold_v([0-9]+)';
     version CONSTANT int := substring(functions FROM version_label);
     -- Matches a comment, or captures a lexeme: a string, a quoted name, a word or a symbol. The start and the end of a
     -- comment that contains another one count as code.

@@ -198,6 +198,7 @@ async fn white_space_and_comments_are_not_damage_in_postgres() {
         ("indented", POSTGRES_FUNCTIONS.replace('\n', "\n\t  ")),
         ("no blank lines", POSTGRES_FUNCTIONS.replace("\n\n", "\n")),
         ("no spaces around an operator", POSTGRES_FUNCTIONS.replace(" := ", ":=")),
+        ("spaces in the label", POSTGRES_FUNCTIONS.replace("<<leasehold_v3>>", "<< leasehold_v3 >>")),
         ("no comments", code.join("\n")),
         ("line comments", POSTGRES_FUNCTIONS.replace("END IF;", "END IF; -- it's /* ours")),
         ("block comments", POSTGRES_FUNCTIONS.replace("END IF;", "END/** it's\n -- ours **/IF;")),

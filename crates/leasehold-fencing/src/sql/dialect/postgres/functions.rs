@@ -28,7 +28,8 @@ pub(super) async fn state(connection: &mut PgConnection, table: &MarkTable) -> R
 
 /// Returns a query for the body of `fence_check`, and for whether all functions of this release are installed.
 ///
-/// Editors and migration tools change white space and comments, so the query compares only the lexemes.
+/// Editors and migration tools change white space and comments, so equal lexemes are enough. The query first compares
+/// the exact text, which is much faster.
 fn comparison(table: &MarkTable) -> String {
     let definitions = POSTGRES_FUNCTIONS.split("AS $body$").skip(1);
     let bodies = definitions.filter_map(|rest| rest.split("$body$").next());
@@ -39,8 +40,9 @@ fn comparison(table: &MarkTable) -> String {
     format!(
         "WITH installed AS ({installed})
          SELECT (SELECT body FROM installed WHERE is_check) AS check_body, NOT EXISTS (
-             SELECT {lexemes} FROM unnest(ARRAY[{expected}]) AS body
-             EXCEPT SELECT {lexemes} FROM installed) AS is_complete"
+             SELECT FROM unnest(ARRAY[{expected}]) AS body
+             WHERE body NOT IN (SELECT body FROM installed) AND {lexemes} NOT IN (SELECT {lexemes} FROM installed)
+         ) AS is_complete"
     )
 }
 
