@@ -1,7 +1,8 @@
 //! Encodes requests, and decodes replies, push messages and errors. Does no I/O.
 //!
 //! Each encoder and decoder names its Lua counterpart, with a path relative to `scripts/`. The formats use the field
-//! names of the scripts. For example, `who` is the holder info, and `now` is the server's time in microseconds.
+//! names of the scripts. For example, `who` is the holder info, and `now` is the server's time in microseconds. The
+//! fields `next_owner`, `next_metadata` and `next_ttl` are the group `NEXT` of `lock/release.lua`.
 
 pub(super) mod acl;
 pub(super) mod args;

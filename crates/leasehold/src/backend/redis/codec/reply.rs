@@ -329,7 +329,8 @@ pub(crate) fn batch(value: Value, count: usize) -> Result<Vec<Batched>> {
     letters.chars().zip(0..).map(decode).collect()
 }
 
-/// Decodes the reply of `shared/change.lua`: `yes | busy | no`, the rest of the [`header`], and a value.
+/// Decodes the reply of `shared/change.lua`: `yes | busy | no`, the rest of the [`header`], and a value. After `yes`,
+/// that is the hold's remaining milliseconds, a latch's count, or 0 for a new size. Otherwise it is ignored.
 pub(crate) fn change(value: Value, keys: &Keys) -> Result<Reply<ChangeReply>> {
     let (Reply { at, grants, more_to_grant, body: tag, .. }, mut fields) = header(value, keys)?;
     let body = match &*tag {
@@ -363,7 +364,8 @@ pub(crate) fn observe(value: Value, count: usize, tracked: bool) -> Result<Vec<O
     }
 }
 
-/// Reads the fields that describe an exclusive lock. The type is empty if the key is absent.
+/// Reads the fields that describe an exclusive lock. The type is empty if the key is absent. The type `several`, for
+/// the holders of a shared kind, also counts as free.
 ///
 /// ```text
 /// now remaining waiters ours | resting owner   metadata    who

@@ -2,9 +2,11 @@
 //!
 //! The entry points are in `lock/` (exclusive locks), `shared/` (read-write locks, semaphores, numbered
 //! permits, latches and barriers), `job/` (slots and jobs) and `quorum/`.
-//! Each begins with its keys, arguments, replies, first write and counterparts in `codec/`. The first write
-//! matters because a full or read-only server decides there whether the script may write at all. On
-//! Redis 6, an `HDEL` without effect replaces each `PEXPIRE` that would have none.
+//! Each begins with its keys, arguments, replies, first write and counterparts in `codec/`. For `job/`, `lib/job.lua`
+//! has the common parts.
+//!
+//! The first write matters because a full or read-only server decides there whether the script may write at all.
+//! On Redis 6, an `HDEL` without effect replaces each `PEXPIRE` that would have none.
 //!
 //! `lib/` has the functions that the entry points include. `docs/internals/protocol.md` describes the stored data.
 

@@ -70,14 +70,14 @@ local function first_in_order(ctx, capacity)
     entries = redis.call('ZRANGE', order, rank, rank + 1, 'WITHSCORES')
   end
   -- `entries` has `next` and the member after it, each followed by its score.
-  local _, unused, number, score = unpack(entries)
-  if tonumber(unused) >= capacity then
+  local _, first_new_number, number, score = unpack(entries)
+  if tonumber(first_new_number) >= capacity then
     return {number = number, score = tonumber(score)}, nil
   end
-  redis.call('ZADD', order, unused + 1, 'next')
-  redis.call('ZADD', order, unused, unused)
+  redis.call('ZADD', order, first_new_number + 1, 'next')
+  redis.call('ZADD', order, first_new_number, first_new_number)
   extend_expiry(order, order_retention())
-  return {number = unused, score = 0}, nil
+  return {number = first_new_number, score = 0}, nil
 end
 
 -- Returns how many numbers the set lists after `next`.

@@ -48,10 +48,13 @@ local function try_clock_token(fence, fence_ttl, now, stamp)
   local previous = format_int(count - 1)
   if math.abs(count) >= 2 ^ 53 then
     local text = redis.call('GET', fence)
-    local high, low = tonumber(string.sub(text, 1, -10)), string.sub(text, -9) + (count < 0 and 1 or -1)
-    local carry = (low < 0 or low == 1e9) and 1 or 0
-    -- Adding 2e9 wraps `low` around and pads it with zeros.
-    previous = format_int(high - carry) .. string.sub(format_int(low + 2e9), -9)
+    local LOW_DIGITS, LOW_LIMIT = 9, 1e9
+    local high = tonumber(string.sub(text, 1, -LOW_DIGITS - 1))
+    -- `low` has no sign, so it grows when a negative number is decremented.
+    local low = string.sub(text, -LOW_DIGITS) + (count < 0 and 1 or -1)
+    local carry = (low < 0 or low == LOW_LIMIT) and 1 or 0
+    local padded_low = string.sub('00000000' .. format_int(low % LOW_LIMIT), -LOW_DIGITS)
+    previous = format_int(high - carry) .. padded_low
   end
   redis.call('SET', fence, previous, 'KEEPTTL')
   return false
