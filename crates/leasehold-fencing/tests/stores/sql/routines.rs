@@ -181,7 +181,7 @@ async fn assert_accepted_for_a_service(files: &[(&str, String)], expected: bool)
     for (change, file) in files {
         assert_ne!(file, POSTGRES_FUNCTIONS, "{change}");
         let changed_file = || raw_sql(AssertSqlSafe(file.as_str()));
-        changed_file().execute(&owner).await.expect(change);
+        changed_file().execute(&owner).await.unwrap();
         assert_eq!(raw_sql(POSTGRES_FUNCTIONS).execute(&service).await.is_ok(), expected, "{change}");
         assert_eq!(!migration_fails(&PgFence::new("orders"), &service).await, expected, "{change}");
 
