@@ -114,7 +114,7 @@ impl BusyCheck {
     }
 
     fn is_blocked(&self, sample: &Sample) -> bool {
-        let others = sample.holds().into_iter().filter(|(owner, _)| !self.is_own(*owner));
+        let others = sample.holds().iter().filter(|(owner, _)| !self.is_own(*owner));
         let used: u64 = others.map(|(_, share)| share).sum();
         let Share(share, capacity) = self.share;
         // A share that fits is not available while an earlier waiter needs more.

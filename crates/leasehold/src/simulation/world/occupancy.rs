@@ -1,5 +1,6 @@
 //! Records who holds a lock on the servers, including the holds that no client knows about.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,11 +23,17 @@ pub(in crate::simulation) struct Sample {
     /// The server's clock, in microseconds.
     clock: i64,
     record: Entry,
+    /// Parsed once, because thousands of calls may check the same sample.
+    holds: OnceCell<Vec<(OwnerId, u64)>>,
 }
 
 impl Sample {
     /// Returns the owner and the share of each hold, unclaimed grant, and lock that rests for its `min_hold`.
-    pub(in crate::simulation) fn holds(&self) -> Vec<(OwnerId, u64)> {
+    pub(in crate::simulation) fn holds(&self) -> &[(OwnerId, u64)] {
+        self.holds.get_or_init(|| self.parse_holds())
+    }
+
+    fn parse_holds(&self) -> Vec<(OwnerId, u64)> {
         if let Some(owner) = self.record.field(b"owner") {
             return parse_owner(&owner[1..]).map(|owner| (owner, 1)).into_iter().collect();
         }
@@ -75,7 +82,7 @@ impl Occupancy {
             if let Some(record) = server.entries().get(name.as_bytes()).cloned() {
                 let queue = server.entries().get(lock.queue_key.as_bytes());
                 let first_waiter = queue.and_then(Entry::first_member).and_then(parse_owner);
-                lock.samples.lock().push(Sample { at, first_waiter, clock, record });
+                lock.samples.lock().push(Sample { at, first_waiter, clock, record, holds: OnceCell::new() });
             }
             at <= lock.last_used + LINGER
         });

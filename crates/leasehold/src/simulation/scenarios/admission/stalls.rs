@@ -12,7 +12,7 @@ const RATE: u32 = CAPACITY * 4 / 5;
 #[test]
 fn a_service_returns_to_its_full_rate_after_a_stall() {
     for (clients, wait) in
-        test_size::sample([(4, Wait::TimeLimit), (4, Wait::Timeout), (20, Wait::TimeLimit)], 3)
+        test_size::sample([(4, Wait::Timeout), (4, Wait::TimeLimit), (20, Wait::TimeLimit)], 3)
     {
         Scene::run(Layout::Cluster, async |scene| {
             slow_down_servers(&scene);
@@ -40,7 +40,7 @@ fn a_service_returns_to_its_full_rate_after_a_stall() {
 /// A cluster has no batches of different names, so each call is one script call.
 #[test]
 fn a_stalled_server_gets_a_bounded_number_of_requests_however_the_calls_end() {
-    for wait in [Wait::TimeLimit, Wait::Never, Wait::Timeout] {
+    for wait in test_size::sample([Wait::Timeout, Wait::TimeLimit, Wait::Never], 3) {
         Scene::run(Layout::Cluster, async |scene| {
             let shop = Shop::open(&scene, 1, wait).await;
             shop.sell(100, SECOND).await;
@@ -132,7 +132,7 @@ fn the_other_shards_keep_their_rate_beside_a_stalled_one() {
 #[test]
 fn a_quorum_keeps_its_rate_beside_a_stalled_server() {
     // Server 0 is the leader, whose reply each call awaits until its timeout.
-    for (stalled, delay) in [(2, Duration::ZERO), (0, SECOND * 3)] {
+    for (stalled, delay) in test_size::sample([(2, Duration::ZERO), (0, SECOND * 3)], 2) {
         Scene::run(Layout::Quorum(3), async |scene| {
             let shop = Shop::open(&scene, 1, Wait::Never).await;
             shop.sell(200, ms(200)).await;

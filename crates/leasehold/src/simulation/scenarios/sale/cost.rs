@@ -39,8 +39,10 @@ fn assert_cost_follows_the_holds(layout: Layout, clients: usize, sale: Sale) {
 }
 
 #[test]
-fn ten_times_the_arrivals_at_fifty_clients_cause_hardly_more_commands() {
-    assert_cost_follows_the_holds(Layout::Standalone, 50, Sale { rate: 3_000, hold_time: ms(2), ..SALE });
+fn ten_times_the_arrivals_at_many_clients_cause_hardly_more_commands() {
+    let full_size = (50, Sale { rate: 3_000, hold_time: ms(2), ..SALE });
+    let (clients, sale) = test_size::choose((10, SALE), full_size, full_size);
+    assert_cost_follows_the_holds(Layout::Standalone, clients, sale);
 }
 
 #[test]
@@ -54,7 +56,7 @@ fn the_commands_follow_the_holds_for_every_primitive_and_way_to_wait() {
         (Layout::Cluster, Primitive::Writer, Wait::TimeLimit),
         (Layout::Sentinel, Primitive::Lock, Wait::TimeLimit),
     ];
-    for (layout, primitive, wait) in test_size::sample(cases, 4) {
+    for (layout, primitive, wait) in test_size::sample(cases, cases.len()) {
         assert_cost_follows_the_holds(layout, 1, Sale { primitive, wait, rate: 1_300, ..SALE });
     }
 }
@@ -70,18 +72,24 @@ fn work_under_a_timeout_keeps_finishing() {
 
 #[test]
 fn a_large_semaphore_stays_busy_for_a_near_and_for_a_distant_client() {
-    for distance in [ms(0), ms(10)] {
+    let permits = test_size::choose(100, 250, 250);
+    for distance in test_size::sample([ms(10), ms(0)], 2) {
         Scene::run(Layout::Standalone, async |scene| {
             scene.world.network().distances.push((Host::Server(0), distance));
             let peers = peers(&scene, 1).await;
-            let sale =
-                Sale { primitive: Primitive::Permits(1, 250), rate: 3_000, hold_time: ms(250), ..SALE };
+            let sale = Sale {
+                primitive: Primitive::Permits(1, permits),
+                rate: permits * 12,
+                hold_time: ms(250),
+                ..SALE
+            };
             let results = Arc::default();
             sale.run(&peers, SECOND, &results).await;
             // A permit is unused during the release and the claim.
             let cycle = sale.hold_time + (distance * 2 + ms(2)) * 2;
             let holds = sale.count_holds(&peers, cycle * 2, &results).await;
-            assert!(holds >= 450, "{holds} holds at a distance of {distance:?}");
+            let possible = 2 * permits as usize;
+            assert!(holds >= possible * 9 / 10, "{holds} holds at a distance of {distance:?}");
             finish(&scene, &results).await;
         });
     }

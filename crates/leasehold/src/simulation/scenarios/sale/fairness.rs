@@ -13,10 +13,12 @@ async fn quiet_calls(peer: &Peer, sale: Sale, count: u32) -> usize {
 }
 
 #[test]
-fn a_quiet_client_is_served_beside_a_hundred_busy_ones() {
+fn a_quiet_client_is_served_beside_many_busy_ones() {
     Scene::run(Layout::Standalone, async |scene| {
-        let peers = peers(&scene, 101).await;
-        let sale = Sale { rate: 1_700, limit: ms(600), hold_time: ms(2), ..SALE };
+        let busy_clients: u32 = test_size::choose(20, 100, 100);
+        let peers = peers(&scene, 1 + busy_clients as usize).await;
+        let sale =
+            Sale { rate: 17 * busy_clients, limit: ms(600), hold_time: ms(200) / busy_clients, ..SALE };
         let results = Arc::default();
         assert_eq!(sale.during(&peers[1..], &results, quiet_calls(&peers[0], sale, 5)).await, 5);
         finish(&scene, &results).await;

@@ -1,6 +1,7 @@
 //! A queue of more than 64 waiters drops those of a client that cannot be served.
 
 use super::*;
+use crate::base::test_size;
 
 fn queue_length(rig: &Rig) -> usize {
     let is_waiter = |field: &&leasehold_model::Bytes| field.starts_with(b"w:");
@@ -17,7 +18,8 @@ fn handle(lock: Lock, is_shared: bool) -> Lock {
 /// One script reads at most 4,096 waiters.
 #[test]
 fn thousands_of_dead_waiters_delay_a_live_one_no_more_than_one_does() {
-    for (failure, is_shared) in [(Failure::Killed, false), (Failure::Killed, true), (Failure::Frozen, true)] {
+    let cases = [(Failure::Killed, false), (Failure::Killed, true), (Failure::Frozen, true)];
+    for (failure, is_shared) in test_size::sample(cases, 3) {
         Rig::run(async |rig| {
             let lock = handle(rig.lock.clone(), is_shared);
             let holder = hold(&lock).await;
@@ -70,7 +72,7 @@ fn only_a_long_queue_drops_the_waiters_and_their_client_rejoins_in_order() {
 /// All of the first five waiters miss their grants, and ask again at the same time.
 #[test]
 fn a_resumed_client_uses_all_permits_at_once_although_its_waiters_were_dropped() {
-    for max_latency in 1..=6 {
+    for max_latency in test_size::sample((1..=6).rev(), 3) {
         Rig::run(async |rig| {
             let holder = hold(&permits(&rig.lock, 5, 5)).await;
             let (process, client) = rig.other().await;
