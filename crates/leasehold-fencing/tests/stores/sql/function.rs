@@ -290,12 +290,13 @@ async fn fence_check_and_the_released_fence_exclude_each_other() {
 async fn open_first_claim_does_not_block_other_resources() {
     on_each_server!(|pool| {
         let mut open = Vec::new();
-        for (level, name) in
-            ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"].into_iter().zip(["b", "c", "d"])
-        {
+        // SERIALIZABLE is first, because its read of the floors would wait for the open claim of the lowest name.
+        for (level, name) in [("SERIALIZABLE", "d"), ("REPEATABLE READ", "c"), ("READ COMMITTED", "b")] {
             let mut tx = pool.begin_at(level).await;
-            // PostgreSQL refuses the higher levels.
-            let _ = tx.fence_check(token(name, 1_800_000_000_000_000, 1)).await;
+            if let Err(error) = tx.fence_check(token(name, 1_800_000_000_000_000, 1)).await {
+                // PostgreSQL refuses the higher levels.
+                assert!(matches!(&error, FenceError::Store(cause) if sqlstate(cause) == "LH004"), "{error}");
+            }
             open.push(tx);
         }
         let others = ["a", "bb", "cc", "e"].map(|name| token(name, 1_800_000_000_000_000, 1));
