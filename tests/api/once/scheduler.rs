@@ -7,9 +7,9 @@ use std::time::Duration;
 use leasehold::memory::Store;
 use leasehold::{CancellationToken, Client, Error, ErrorKind, Scheduler, Slot, SlotAttempt};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::client;
 use leasehold_tests::log::Log;
 use leasehold_tests::rng::Rng;
+use leasehold_tests::{client, test_size};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
@@ -118,9 +118,9 @@ async fn the_loop_continues_after_the_servers_clock_is_set_back() {
 async fn no_occurrence_of_a_year_is_lost_or_run_twice() {
     let mut rng = Rng::new(std::env::var("LEASEHOLD_TEST_SEED").map_or(1, |seed| seed.parse().unwrap()));
     // Each zone with an hour in which its clock changes.
-    for (zone, hour) in
-        [("Europe/Berlin", 2), ("America/Santiago", 0), ("Australia/Lord_Howe", 1), ("Asia/Tokyo", 3)]
-    {
+    let zones =
+        [("Europe/Berlin", 2), ("America/Santiago", 0), ("Australia/Lord_Howe", 1), ("Asia/Tokyo", 3)];
+    for (zone, hour) in zones.into_iter().take(test_size(1, zones.len())) {
         let expression = format!("{} {hour} * * *", 1 + rng.below(59));
         let store = Store::new();
         let runs = Runs::default();

@@ -7,6 +7,7 @@ use std::ops::RangeInclusive;
 
 use super::*;
 use crate::backend::redis::scripts::{SCRIPTS, Script};
+use crate::base::test_size;
 use crate::types::limits::RW_CAPACITY;
 
 /// Runs `SCRIPT` for each number from `ARGV[1]` to `ARGV[2]`, which replaces `@` in the other arguments. Returns the
@@ -201,7 +202,7 @@ async fn assert_bounded(
     let server = TestServer::start().await;
     let mut baseline = None;
     let mut excesses = Vec::new();
-    for size in [1, 100, 250, 4_000] {
+    for size in [1, 100, 250, test_size::choose(1_000, 4_000, 4_000)] {
         let keys = keys(&server, &format!("size-{size}")).of_kind(kind);
         let mut client = Meter::new(&server, &keys).await;
         let mut other = Meter::new(&server, &keys).await;

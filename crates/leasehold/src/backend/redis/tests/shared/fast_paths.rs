@@ -11,6 +11,7 @@ use super::super::batch::{fillers, release};
 use super::super::fast_path::mask_timestamps;
 use super::*;
 use crate::backend::redis::node::batch_queue::BATCH_THRESHOLD;
+use crate::base::test_size;
 
 const CAPACITY: u64 = 3;
 
@@ -131,7 +132,7 @@ async fn fast_paths_and_batches_do_what_the_general_path_does() {
     let mut general = Client::connect_as(client.id, server.url(), server.prefix(), plain).await.unwrap();
     let mut runner = TestRunner::deterministic();
     let mut zscore_calls = [0; 3];
-    for case in 0..60 {
+    for case in 0..test_size::choose(24, 60, 60) {
         let kind = [Kind::Semaphore, Kind::RwLock][case % 2];
         let mut steps = vec(step(), 4..12).new_tree(&mut runner).unwrap().current();
         steps.retain(|step| kind == Kind::Semaphore || !matches!(step, Step::Resize(_)));
@@ -171,7 +172,11 @@ async fn fast_paths_and_batches_do_what_the_general_path_does() {
         assert_eq!(outcomes[2], outcomes[0], "batches, {kind:?}: {steps:?}");
     }
     let [general, fast, batched] = zscore_calls;
-    assert!(fast + 50 < general && batched + 50 < general, "too few fast paths were taken: {zscore_calls:?}");
+    let saved = test_size::choose(20, 50, 50);
+    assert!(
+        fast + saved < general && batched + saved < general,
+        "too few fast paths were taken: {zscore_calls:?}"
+    );
 }
 
 #[tokio::test]
