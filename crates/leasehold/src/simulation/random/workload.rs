@@ -3,7 +3,7 @@
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -73,6 +73,8 @@ pub(super) struct Worker {
     client: Option<Client>,
     /// Notified when a worker of the process is about to start work.
     work_starts: Arc<Notify>,
+    /// Whether the current call has been left unpolled for a while.
+    was_paused: Arc<AtomicBool>,
     rng: fastrand::Rng,
 }
 
@@ -91,11 +93,13 @@ impl Worker {
             any: any.clone(),
             client: client.cloned(),
             work_starts: work_starts.clone(),
+            was_paused: Arc::default(),
             rng,
         }
     }
 
     pub(super) async fn run(mut self) {
+        let was_paused = self.was_paused.clone();
         while !self.shared.stop.is_cancelled() && !self.process.is_closing() {
             sleep(self.millis_up_to(800)).await;
             let polls = if self.rng.u8(..5) < 2 { self.rng.usize(1..12) } else { usize::MAX };
@@ -105,7 +109,9 @@ impl Worker {
             // Without a pause, an unfinished call is dropped.
             if !is_finished && let Some(pause) = pause {
                 sleep(pause).await;
+                was_paused.store(true, Relaxed);
                 call.await;
+                was_paused.store(false, Relaxed);
             }
         }
     }
@@ -238,8 +244,11 @@ impl Worker {
             return Some(());
         }
         let result = semaphore.max_wait(ms(200)).acquire().await;
+        let Err(error) = result else { return Some(()) };
         let may_fail = self.shared.plan.severity != Severity::None || self.process.is_closing();
-        assert!(result.is_ok() || may_fail, "{result:?}");
+        // If the last call was paused itself, its lease can end before it asks the replicas to acknowledge the hold.
+        let may_have_expired = self.was_paused.load(Relaxed) && error.kind() == ErrorKind::Unavailable;
+        assert!(may_fail || may_have_expired, "{error:?}");
         Some(())
     }
 
