@@ -1,7 +1,7 @@
 //! Compares the model with a real server on the requests of a simulation.
 
 use leasehold_model::Server;
-use leasehold_model::compare::replay;
+use leasehold_model::compare::{replay, start};
 
 use super::plan::{Plan, Severity};
 use super::simulate;
@@ -10,6 +10,11 @@ use crate::simulation::world::{Deployment, Layout, World};
 
 #[test]
 fn real_redis_answers_the_simulated_clients_as_the_model_does() {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    // `start` prints a notice if the model does not follow this server's version.
+    if runtime.block_on(async { start().await.is_none() }) {
+        return;
+    }
     // One seed with faults in the clients, and one without faults.
     for seed in test_size::sample([16, 8], 2) {
         let program = World::run(seed, async |world| {
@@ -23,10 +28,8 @@ fn real_redis_answers_the_simulated_clients_as_the_model_does() {
             simulate(&world, plan, deployment).await;
             world.network().with_server(0, Server::take_recording).unwrap()
         });
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let frames = runtime.block_on(replay(&program));
         println!("seed {seed}: {frames} replies and messages agree");
-        // Zero means that the comparison was skipped, with a notice.
-        assert!(frames == 0 || frames > 1_000, "only {frames} frames were compared");
+        assert!(frames > 1_000, "only {frames} frames were compared");
     }
 }
