@@ -113,7 +113,7 @@ impl Scheduler {
     /// only if the slot allows more.
     ///
     /// `work` runs as in [`Lock::once`]. Its error or panic is recorded and logged, and the loop continues. If `work`
-    /// is an `async move` closure or changes what it captures, use [`run_mut`](Self::run_mut).
+    /// is an async closure that owns or changes what it captures, use [`run_mut`](Self::run_mut).
     ///
     /// # Errors
     ///
