@@ -110,6 +110,11 @@ async fn mentions_the_default_user_if_a_restart_may_need_its_permissions() {
         (&["+@all"], "warn: is restricted"),
         (&["~*", "+@all", "-@write"], "warn: is restricted"),
         (&["~*", "+@all", "-hset"], "warn: is restricted"),
+        (&["~*", "+@all", "-@list"], "warn: is restricted"),
+        (&["~*", "+@all", "-decr"], "warn: is restricted"),
+        (&["~*", "+@all", "-xgroup"], "warn: is restricted"),
+        (&["~*", "+@all", "-keys", "-config", "-@pubsub"], "ok: can replay the append-only file"),
+        (&["~*", "+@all", "-@scripting", "-@blocking"], "ok: can replay the append-only file"),
         (&["~*", "+@all", "-flushall"], "ok: can replay the append-only file"),
         (&["~*", "+@all", "-@dangerous"], "ok: can replay the append-only file"),
         (&["~*", "+@write", "+select"], "ok: can replay the append-only file"),
@@ -123,11 +128,22 @@ async fn mentions_the_default_user_if_a_restart_may_need_its_permissions() {
 
     // The advice adds only what is missing, so it keeps the login and the other restrictions.
     let set_user = ["ACL", "SETUSER", "default"];
-    let rules = ["reset", "on", ">secret", "~app:*", "+@all", "-flushall", "-@hash"];
+    let rules = ["reset", "on", ">secret", "~app:*", "+@all", "-flushall", "-hset", "-hdel"];
     assert_eq!(admin.call(&[&set_user[..], &rules].concat()).await.error(), None);
     let restricted = doctor(server.admin_url()).await;
     assert!(restricted.out.contains(r#"add \"~* +hdel +hset\""#), "{restricted:?}");
     assert!(!restricted.out.contains("user default"), "{restricted:?}");
     assert_eq!(admin.call(&[set_user, ["~*", "+hdel", "+hset"]].concat()).await.error(), None);
     assert!(doctor(server.admin_url()).await.finding("default user", None).starts_with("ok"));
+
+    // Only a rule with other denials needs the server's lists of commands.
+    let operator = ["operator", "on", ">secret", "~*", "&*", "+@all", "-acl|cat"];
+    assert_eq!(admin.call(&[&["ACL", "SETUSER"][..], &operator].concat()).await.error(), None);
+    let url = format!("redis://operator:secret@{}", server.admin_url().rsplit('@').next().unwrap());
+    for (denial, expected) in
+        [("-flushall", "ok: can replay the append-only file"), ("-@list", "warn: unknown without +acl|cat")]
+    {
+        assert_eq!(admin.call(&["ACL", "SETUSER", "default", "+@all", denial]).await.error(), None);
+        assert_eq!(doctor(url.clone()).await.finding("default user", None), expected);
+    }
 }
