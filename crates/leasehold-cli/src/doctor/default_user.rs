@@ -13,9 +13,15 @@ use crate::connect::RawConnection;
 /// Rules that are known to deny no replayed command, without a lookup on the server.
 const HARMLESS_RULES: [&str; 5] = ["+@all", "-@admin", "-@dangerous", "-flushall", "-flushdb"];
 
-/// The categories of write commands that a restart does not need. The server stores a blocking command in its
-/// non-blocking form, and `-@dangerous` is the usual way to deny commands such as `FLUSHALL`.
+/// The categories of write commands that the check ignores. The server stores a blocking command in its non-blocking
+/// form. `-@dangerous` is the usual way to deny `FLUSHALL`, although it also denies `SORT` and `RESTORE`.
 const IGNORED_CATEGORIES: [&str; 3] = ["blocking", "dangerous", "scripting"];
+
+/// The permissions that cover every replayed command.
+const ALL_WRITES: &str = "+@write +select";
+
+/// If more commands are missing, the advice names `ALL_WRITES` instead.
+const MAX_LISTED_COMMANDS: usize = 24;
 
 /// Returns the commands of an ACL category, or `None` if the server refuses `ACL CAT`.
 async fn commands_in(connection: &RawConnection, category: &str) -> Option<BTreeSet<String>> {
@@ -37,11 +43,7 @@ async fn replayed_commands(connection: &RawConnection) -> Option<BTreeSet<String
 /// Returns the permissions, such as `+hset`, that must be added to the `rules` that `ACL GETUSER` reports. Returns
 /// `None` if the server refuses `ACL CAT`.
 async fn missing_commands(connection: &RawConnection, rules: &str) -> Option<Vec<String>> {
-    let write_rule = rules.split(' ').rfind(|rule| rule.ends_with("@all") || rule.ends_with("@write"));
-    if write_rule.is_none_or(|rule| rule.starts_with('-')) {
-        return Some(vec!["+@write".to_owned(), "+select".to_owned()]);
-    }
-    if rules.split(' ').all(|rule| HARMLESS_RULES.contains(&rule)) {
+    if rules.ends_with(ALL_WRITES) || rules.split(' ').all(|rule| HARMLESS_RULES.contains(&rule)) {
         return Some(Vec::new());
     }
     let replayed = replayed_commands(connection).await?;
@@ -90,8 +92,9 @@ impl DefaultUser {
             missing.push("alldbs".to_owned());
         }
         match missing_commands(connection, &field("commands").unwrap_or_default()).await {
-            Some(commands) => missing.extend(commands),
-            None => return Self::Unknown("+acl|cat"),
+            Some(commands) if commands.len() <= MAX_LISTED_COMMANDS => missing.extend(commands),
+            None if missing.is_empty() => return Self::Unknown("+acl|cat"),
+            _ => missing.push(ALL_WRITES.to_owned()),
         }
         if missing.is_empty() { Self::Sufficient } else { Self::Restricted(missing.join(" ")) }
     }
@@ -107,19 +110,27 @@ impl DefaultUser {
                 Some(Finding::warn(WHAT, format!("is restricted{place}"), advice(missing)))
             }
             Self::Unknown(permission) => {
-                let advice =
-                    advice("~* +@write +select") + ". If Valkey limits its databases, also add alldbs";
+                let advice = format!(
+                    "{RISK}. The permissions \"~* {ALL_WRITES}\", in all databases, prevent that. To check them, run \
+                     doctor as a user with +acl|getuser and +acl|cat"
+                );
                 Some(Finding::warn(WHAT, format!("unknown{place} without {permission}"), advice))
             }
         }
     }
 }
 
+const RISK: &str = "a restart can drop locks, the records of jobs and fenced writes unless the default user may write \
+    them, even if that user is off";
+
 /// Names only additions, because a whole `user default` line would replace the login of that user's clients.
 fn advice(permissions: &str) -> String {
-    format!(
-        "a restart can drop locks, the records of jobs and fenced writes unless that user may write them, even if it \
-         is off. To allow that, add \"{permissions}\" to the end of its existing rule. Then repeat -flushall or \
-         -@dangerous if the rule has it. If the user is on, its clients gain these permissions, so it needs a password"
-    )
+    let mut advice = format!(
+        "{RISK}. To prevent that, add \"{permissions}\" to the end of its existing rules. If the user is on, its \
+         clients gain these permissions, so it needs a password"
+    );
+    if permissions.contains(ALL_WRITES) {
+        advice += ". To deny the commands of +@write that affect whole databases, also add -flushall -flushdb -swapdb";
+    }
+    advice
 }

@@ -117,6 +117,8 @@ async fn mentions_the_default_user_if_a_restart_may_need_its_permissions() {
         (&["~*", "+@all", "-@scripting", "-@blocking"], "ok: can replay the append-only file"),
         (&["~*", "+@all", "-flushall"], "ok: can replay the append-only file"),
         (&["~*", "+@all", "-@dangerous"], "ok: can replay the append-only file"),
+        // Redis 7.0 reports these rules in another form, without `+@write`.
+        (&["~*", "+@read", "+@write", "+@connection", "-@dangerous"], "ok: can replay the append-only file"),
         (&["~*", "+@write", "+select"], "ok: can replay the append-only file"),
         (&["~*", "+@keyspace", "+@string", "+@hash", "+@sortedset", "+select"], "warn: is restricted"),
         (&["~*", "&*", "+@all"], "ok: can replay the append-only file"),
@@ -140,10 +142,15 @@ async fn mentions_the_default_user_if_a_restart_may_need_its_permissions() {
     let operator = ["operator", "on", ">secret", "~*", "&*", "+@all", "-acl|cat"];
     assert_eq!(admin.call(&[&["ACL", "SETUSER"][..], &operator].concat()).await.error(), None);
     let url = format!("redis://operator:secret@{}", server.admin_url().rsplit('@').next().unwrap());
-    for (denial, expected) in
-        [("-flushall", "ok: can replay the append-only file"), ("-@list", "warn: unknown without +acl|cat")]
-    {
-        assert_eq!(admin.call(&["ACL", "SETUSER", "default", "+@all", denial]).await.error(), None);
+    assert_eq!(admin.call(&["ACL", "SETUSER", "default", "+@all"]).await.error(), None);
+    for (rules, expected) in [
+        ("-flushall", "ok: can replay the append-only file"),
+        ("-@list", "warn: unknown without +acl|cat"),
+        ("resetkeys", "warn: is restricted"),
+        ("reset ~* +@write +select", "ok: can replay the append-only file"),
+    ] {
+        let command: Vec<_> = set_user.into_iter().chain(rules.split(' ')).collect();
+        assert_eq!(admin.call(&command).await.error(), None);
         assert_eq!(doctor(url.clone()).await.finding("default user", None), expected);
     }
 }
