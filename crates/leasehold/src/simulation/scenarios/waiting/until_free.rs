@@ -119,6 +119,24 @@ fn a_skipped_caller_stays_behind_the_earlier_waiter_of_its_client() {
     });
 }
 
+/// The lock is free, so the caller's own request makes the hand-over.
+#[test]
+fn a_caller_behind_a_dead_waiter_passes_a_free_lock_without_a_message() {
+    Rig::run(async |rig| {
+        let holder = rig.holder(LEASE).await;
+        let (process, client) = rig.other().await;
+        process.spawn(async move { drop(client.lock("a").unwrap().acquire().await) });
+        // This call makes the client subscribe.
+        assert_eq!(rig.lock.max_wait(SHORT).wait_until_free().await.unwrap_err().kind(), ErrorKind::Busy);
+        process.kill();
+        sleep(PROMPT).await;
+        release(holder).await;
+
+        lose_pushes(&rig);
+        timeout(PROMPT, rig.lock.max_wait(ms(1)).wait_until_free()).await.unwrap().unwrap();
+    });
+}
+
 #[test]
 fn callers_pass_together_on_a_quorum() {
     Rig::run_with(Layout::Quorum(3), identity, async |rig| {

@@ -89,7 +89,7 @@ local function hand_over(ctx, caller)
     local passed = pass_adjacent_waiters(ctx, may_pass)
     if passed == 0 then
       --@include pass_behind_skipped_waiter
-      passed = pass_behind_skipped_waiter(ctx, cache, waiter.owner, may_pass)
+      passed = pass_behind_skipped_waiter(ctx, cache, waiter.owner, may_pass, caller)
     end
     if passed == 0 then
       break

@@ -68,7 +68,10 @@ end
 -- Lets live waiters pass from the owner `first` on, which is behind a skipped waiter that wants a hold. `passed` must
 -- stay below that waiter's ticket, so each gets its own message, a grant with the token 0. Stops at a live waiter that
 -- wants a hold or polls, or after reading about `limit` waiters. Returns how many have passed.
-local function pass_behind_skipped_waiter(ctx, cache, first, limit)
+--
+-- If the owner `caller` passes, this sets `ctx.caller_has_passed` instead of sending a message, so that the reply can
+-- report it.
+local function pass_behind_skipped_waiter(ctx, cache, first, limit, caller)
   local passing, channels = {}, {}
   local from = redis.call('ZRANK', ctx.queue, first)
   local last_rank, at_end = from + limit, false
@@ -92,7 +95,11 @@ local function pass_behind_skipped_waiter(ctx, cache, first, limit)
 
   remove_waiters(ctx, passing)
   for _, owner in ipairs(passing) do
-    publish(channels[client_of(owner)], format_message(ctx, 'g', owner, '0', '1000'))
+    if owner == caller then
+      ctx.caller_has_passed = true
+    else
+      publish(channels[client_of(owner)], format_message(ctx, 'g', owner, '0', '1000'))
+    end
   end
   return #passing
 end
