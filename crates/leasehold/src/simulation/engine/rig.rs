@@ -54,8 +54,12 @@ impl Rig {
 
     /// Returns the lock `a` of a quorum client, whose requests are recorded too.
     pub(in crate::simulation) async fn quorum_lock(&self) -> Lock {
+        self.quorum_lock_in(&self.process).await
+    }
+
+    pub(in crate::simulation) async fn quorum_lock_in(&self, process: &Process) -> Lock {
         let builder = self.deployment.quorum_builder().lease(SECOND * 3).settle(SECOND * 3);
-        let lock = builder.connect_in(self.process.environment(false)).await.unwrap().lock("a").unwrap();
+        let lock = builder.connect_in(process.environment(false)).await.unwrap().lock("a").unwrap();
         // New servers cannot vote at once.
         release(lock.acquire().await.unwrap()).await;
         lock

@@ -220,6 +220,30 @@ fn a_caller_on_a_quorum_does_not_wait_for_a_later_holder() {
     });
 }
 
+/// The caller's recheck makes the hand-over, and its reply arrives after the next holder has its majority.
+#[test]
+fn a_caller_behind_a_dead_waiter_on_a_quorum_does_not_wait_for_a_later_holder() {
+    Rig::run_with(Layout::Quorum(3), identity, async |rig| {
+        let lock = rig.quorum_lock().await;
+        let later = rig.quorum_lock().await;
+        let process = Process::start(&rig.world, "dead", 1.0);
+        let dead = rig.quorum_lock_in(&process).await;
+        let _holder = hold(&dead).await;
+        process.spawn(async move { drop(dead.acquire().await) });
+        sleep(SHORT).await;
+        let observers = observe(&rig, &[lock.max_wait(SECOND)], 1).await;
+        let next = queue_up(&rig, &[later], 1).await.remove(0);
+        process.kill();
+        // This ends the lease early, so the first recheck is the one at the caller's limit.
+        for server in 0..3 {
+            rig.world.network().admin(server, &["DEL", "a"]);
+        }
+        rig.plan("wait", [DelayReply(ms(50))]);
+        let _next = ends_within(SECOND, next).await.unwrap();
+        assert_pass_within(SECOND, observers).await;
+    });
+}
+
 #[test]
 fn a_caller_on_a_quorum_keeps_its_turn_while_the_release_is_on_its_way() {
     Rig::run_with(Layout::Quorum(3), identity, async |rig| {

@@ -85,13 +85,18 @@ local function queue_for_lock(ctx, request, lock, stored, min_ticket)
     --@include expire_grant hand_over
     expire_grant(ctx, lock.expired_grant)
     result = hand_over(ctx, request.waits and request.owner)
-    local passed = ctx.passed or 0
     if result.owner == request.owner then
       local unclaimed = 1
       return {'held', ctx.now, result.token, result.ttl, unclaimed}
-    elseif ctx.caller_has_passed or (request.until_free and ticket and tonumber(ticket) <= passed) then
+    elseif request.until_free and ticket and tonumber(ticket) <= (ctx.passed or 0) then
       publish(result.channel, result.message)
-      return {'free', ctx.now, passed}
+      return {'free', ctx.now, ctx.passed}
+    elseif ctx.caller_has_passed then
+      publish(result.channel, result.message)
+      -- The caller's ticket would let skipped waiters pass too. With 0, a quorum client waits for any holder, which
+      -- could have been behind a caller that was already queued.
+      local BELOW_ALL_TICKETS = 1
+      return {'free', ctx.now, request.ticket and BELOW_ALL_TICKETS or 0}
     elseif result.owner then
       lock.remaining, lock.state, lock.holder, lock.metadata = result.ttl, 'ours', result.owner, result.metadata
     elseif not (request.waits or result.failure or result.truncated) then
