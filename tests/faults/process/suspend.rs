@@ -48,8 +48,7 @@ async fn expired_holder_never_reports_held_renews_or_works_after_resuming() {
     for (lock, before) in [("a", held), ("b", running), ("c", kept)] {
         // A fixed hold sends nothing for a third of its lease, so it does not affect the counts below.
         let lock = client.lock(lock).unwrap().fixed(Duration::from_secs(600)).unwrap();
-        // Without `confirm_first`, the claim of a grant could arrive after the counting has begun.
-        let guard = lock.confirm_first().max_wait(SOON).acquire().await.expect("the lease did not expire");
+        let guard = lock.max_wait(SOON).acquire().await.expect("the lease did not expire");
         assert!(guard.token().sequence() > before, "the token did not increase");
         next.push(guard);
     }
