@@ -95,7 +95,7 @@ fn handle(context: &Context, push: Push) {
         // The server also sends this when a grant to this client has expired, because it then awaits a recheck.
         Push::MinHoldPending { lock, remaining } => {
             if let Some(keys) = Keys::from_key(&lock) {
-                timers::recheck_within(context, &mut context.table(), &keys, remaining);
+                timers::recheck_after_release(context, &keys, remaining);
             }
         }
         // An empty list means that any key may have changed, as after a flush.

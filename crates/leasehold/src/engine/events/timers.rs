@@ -133,6 +133,14 @@ pub(crate) fn recheck_within(context: &Context, table: &mut Table, keys: &Keys, 
     }
 }
 
+/// Rechecks a lock that has been released, but can be handed over only after `delay`.
+pub(crate) fn recheck_after_release(context: &Context, keys: &Keys, delay: Duration) {
+    let mut table = context.table();
+    // A reply on another connection may predate the release, and would postpone the recheck by the old holder's lease.
+    table.waiters.mark_replies_stale(keys, context.now());
+    recheck_within(context, &mut table, keys, delay);
+}
+
 /// Records that one of a lock's callers is running, and resumes the lock's rechecks if they were suspended.
 pub(crate) fn note_running_caller(context: &Context, table: &mut Table, keys: &Keys) {
     if table.waiters.get_mut(keys).is_some_and(|lock| lock.callers.note_running())

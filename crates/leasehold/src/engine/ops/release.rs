@@ -121,7 +121,7 @@ fn apply_reply(
         // `min_hold` delays the hand-over. If the next waiter belongs to this client, it gets no other notice, so it
         // must recheck when the delay ends.
         ReleaseReply::Released { min_hold_remaining: delay, .. } if !delay.is_zero() => {
-            timers::recheck_within(context, &mut context.table(), keys, *delay);
+            timers::recheck_after_release(context, keys, *delay);
         }
         ReleaseReply::Released { .. } => {}
         ReleaseReply::NotHeld { queued: true, .. } => trace!(lock = keys.name(), %owner, "left the queue"),

@@ -201,6 +201,13 @@ impl Waiters {
         }
     }
 
+    /// Keeps the replies to the lock's earlier requests from postponing its recheck.
+    pub(crate) fn mark_replies_stale(&mut self, keys: &Keys, now: Moment) {
+        if let Some(lock) = self.locks.get_mut(keys) {
+            lock.missed_push_at = now;
+        }
+    }
+
     /// Records that push messages for this lock may have been missed.
     pub(crate) fn missed_push(&mut self, keys: &Keys, now: Moment) {
         let Some(lock) = self.locks.get_mut(keys) else { return };

@@ -49,6 +49,21 @@ fn rechecks_when_the_counter_is_broken() {
     });
 }
 
+/// The reply still shows the holder's whole lease.
+#[test]
+fn a_late_reply_does_not_postpone_the_recheck_after_a_min_hold() {
+    Rig::run(async |rig| {
+        let holder = hold(&rig.other().await.1.lock("a").unwrap().min_hold(SECOND).unwrap()).await;
+        // This call makes the client subscribe.
+        assert_eq!(rig.lock.max_wait(ms(30)).acquire().await.unwrap_err().kind(), ErrorKind::Busy);
+        rig.plan("wait", [DelayReply(ms(200))]);
+        let waiter = rig.spawn(&rig.lock);
+        sleep(ms(20)).await;
+        release(holder).await;
+        release(ends_within(SECOND * 2, waiter).await.unwrap()).await;
+    });
+}
+
 #[test]
 fn rechecks_after_the_min_hold_of_an_own_release() {
     Rig::run(async |rig| {
