@@ -5,6 +5,7 @@
 
 mod acknowledgement;
 mod archive;
+mod dropped_waiters;
 mod exclusive;
 mod groups;
 mod jobs;

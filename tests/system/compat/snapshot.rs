@@ -30,6 +30,8 @@ const RELEASES: &[(&str, &str)] = &[
     ("0.6.0", "852d86acac94d4ff920788a6c0d4df88f4b79ba2"),
     // Commit be26b0b9.
     ("0.7.0", "fab6d600773147f2a4d69ae803e1193f3a9ef195"),
+    // Commit e91d052c.
+    ("0.8.0", "6d53958a875d65c4fc344011e6708d60ae35944b"),
 ];
 
 const MANIFEST: &str = "SHA1SUMS";
@@ -145,7 +147,7 @@ fn save_to_scratch(name: &str, snapshot: &Snapshot) -> (PathBuf, String) {
 #[test]
 fn every_snapshot_is_listed_and_intact() {
     let sizes: Vec<_> = Snapshot::all().iter().map(|snapshot| snapshot.0.len()).collect();
-    assert_eq!(sizes[..7], [18, 23, 31, 33, 33, 35, 39]);
+    assert_eq!(sizes[..8], [18, 23, 31, 33, 33, 35, 39, 35]);
     for entry in fs::read_dir(root()).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         if name.starts_with(|first: char| first.is_ascii_digit()) {

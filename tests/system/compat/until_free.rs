@@ -54,3 +54,32 @@ async fn polling_old_waiter_finds_that_it_has_passed_although_the_lock_is_held_a
     })
     .await;
 }
+
+#[tokio::test]
+async fn old_and_new_waiters_behind_a_skipped_waiter_pass_with_the_token_0() {
+    for old_releases in [true, false] {
+        Pair::each_of(Snapshot::since("0.8.0"), async |Pair { mut old, new, server }| {
+            let resource = Resource::lock("a");
+            let (holder, token) = old.acquire(&resource).await;
+            old.enqueue_unreachable(&resource).await;
+            let first = spawn_waiter(&mut old, &resource, wait_until_free(new.clone())).await;
+            Inspector::on(&server).await.wait_until_subscribed("a").await;
+            let (second, _) = enqueue_until_free(&mut old, &resource).await;
+            // This waiter keeps the lock, so the new one cannot pass without its message.
+            let next_holder = old.enqueue(&resource).await;
+
+            if old_releases {
+                assert!(old.release(&holder).await);
+            } else {
+                let guard = new.adopt(&old.hand_off(&holder, token).parse().unwrap()).await.unwrap();
+                assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+            }
+            join(first).await;
+            let passed = old.message().await;
+            assert_eq!((&*passed.kind, passed.owner, passed.token), ("g", second.id, 0));
+            assert!(old.claim(&next_holder).await.is_some());
+            assert_eq!(old.inspect(&resource).await.waiters, 1, "the skipped waiter stays queued");
+        })
+        .await;
+    }
+}

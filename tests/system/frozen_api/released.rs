@@ -2686,3 +2686,6 @@ pub const FEATURES: &[&str] = &["leasehold-fencing/default", "leasehold-fencing/
 fn JobStatus_is_retry_waiting<'this>(this: &'this leasehold::JobStatus) -> (bool,) { let exact = (<leasehold::JobStatus>::is_retry_waiting(this),); exact }
 fn OpenSlot_unstarted_attempt<'this>(this: &'this leasehold::OpenSlot) -> (leasehold::SlotAttempt,) { let exact = (<leasehold::OpenSlot>::unstarted_attempt(this),); exact }
 }
+pub mod v0_8_0 {
+pub const FEATURES: &[&str] = &["leasehold-fencing/default", "leasehold-fencing/http", "leasehold-fencing/issue", "leasehold-fencing/mysql", "leasehold-fencing/object-store", "leasehold-fencing/postgres", "leasehold-fencing/redis", "leasehold-fencing/serde", "leasehold-fencing/sqlite", "leasehold-fencing/tracing", "leasehold/blocking", "leasehold/default", "leasehold/memory", "leasehold/metrics", "leasehold/schedule", "leasehold/serde", "leasehold/tls", "leasehold/tls-aws-lc", "leasehold/tls-ring", "leasehold/unix-sockets"];
+}

@@ -16,6 +16,7 @@ mod v0_4;
 mod v0_5;
 mod v0_6;
 mod v0_7;
+mod v0_8;
 
 use leasehold_testkit::{Admin, Reply, Server};
 
@@ -23,6 +24,7 @@ pub(crate) use self::reply::{AcquireResult, Message};
 pub(crate) use self::slots::{FixedSlot, SlotReply};
 pub(crate) use self::v0_4::{JobSlot, Retry, StartReply, Withdrawal};
 pub(crate) use self::v0_5::UntilFree;
+pub(crate) use self::v0_8::Place;
 use crate::compat::snapshot::Snapshot;
 use crate::compat::timeout::finish;
 

@@ -26,6 +26,7 @@ const RELEASES: &[(&str, &str)] = &[
     ("0.5.0", "f94dfeb6ccb3878a791c03bac8254a1c21c660b1"),
     ("0.6.0", "9e49e9fa732b32114db93b6347f6c7c428da5083"),
     ("0.7.0", "3e1276e09ce8d1e636b5e74ad49c278b905a2d0f"),
+    ("0.8.0", "7aa7a2cddcdd1619b0563f695d334932e735df6b"),
 ];
 
 pub(crate) const FILE: &str = "records.json";

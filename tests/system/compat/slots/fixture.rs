@@ -21,6 +21,7 @@ const RELEASES: &[(&str, &str)] = &[
     ("0.5.0", "4c15784ede0ac59114b82238ec6339508b7e20f0"),
     ("0.6.0", "79c13315feb88fc99ba8692c3fe676455602174e"),
     ("0.7.0", "29801ec3105b6348efe78c61b6ae4face9915a39"),
+    ("0.8.0", "b9d18578263c6f1c57451f4b6949e5ccabae8be6"),
 ];
 
 pub(crate) const FILE: &str = "slots.json";
