@@ -12,6 +12,8 @@ mod local_queue;
 pub(crate) mod metrics;
 mod observable;
 pub(crate) mod outcome;
+#[cfg(test)]
+pub(crate) mod overload_control;
 pub(crate) mod owner;
 pub(crate) mod panic;
 #[cfg(test)]

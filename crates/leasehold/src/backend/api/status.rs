@@ -32,6 +32,8 @@ pub(crate) struct ShardStatus {
     pub(crate) round_trip: Duration,
     /// When the latest request that the server has answered was sent.
     pub(crate) answered_at: Moment,
+    /// When a reply was last late while requests were waiting for room in the window.
+    pub(crate) overloaded_at: Option<Moment>,
     /// One script may use keys with different hash tags. A sharding proxy sends the whole call to the shard of
     /// its first key and reports no error, so this is true only for a server known to be a single process.
     pub(crate) can_mix_hash_tags: bool,

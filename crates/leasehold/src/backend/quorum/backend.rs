@@ -281,6 +281,7 @@ impl Backend for Quorum {
             run_id: None,
             // A reply from one server says nothing about a majority.
             answered_at: Moment::default(),
+            overloaded_at: all.iter().filter_map(|status| status.overloaded_at).max(),
             // The time in which a majority replies.
             round_trip: all
                 .iter()

@@ -85,3 +85,23 @@ fn a_link_that_becomes_slower_refuses_no_call() {
         assert!(shop.errors.lock().is_empty(), "{:?}", shop.errors.lock()[0]);
     });
 }
+
+#[test]
+fn a_runtime_that_is_often_blocked_keeps_its_rate() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let shop = Shop::open(&scene, 1, Wait::TimeLimit).await;
+        let block = async {
+            loop {
+                // A real runtime blocks each of a request's tasks in turn, so this stands for shorter blocks.
+                shop.peers[0].process.pause_for(ms(249)).await;
+                sleep(ms(1)).await;
+            }
+        };
+        let sell = async {
+            shop.sell(300, SECOND * 2).await;
+            shop.sell(300, SECOND * 2).await
+        };
+        let rate = tokio::select! { biased; rate = sell => rate, never = block => never };
+        assert!(rate >= 280.0, "{rate} orders a second");
+    });
+}

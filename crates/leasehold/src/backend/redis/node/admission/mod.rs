@@ -10,6 +10,7 @@ pub(super) mod monitor;
 mod queue;
 mod window;
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -20,7 +21,7 @@ use self::window::{MIN_LIMIT, Window};
 pub(super) use self::window::{Mark, Sample};
 use crate::backend::api::{Admit, BackendError, Priority, Result};
 use crate::backend::redis::conn::Link;
-use crate::base::Clock;
+use crate::base::{Clock, Moment};
 
 type Waiter = oneshot::Sender<Result<Reservation>>;
 
@@ -31,6 +32,8 @@ pub(super) struct Admission {
     gates: Mutex<Gates>,
     /// Wakes the monitor of each link while its gate is busy.
     wake_monitor: [Notify; 2],
+    /// In microseconds, or zero. Every acquisition reads this, so it is outside the mutex.
+    overloaded_at: AtomicU64,
     clock: Clock,
 }
 
@@ -51,6 +54,10 @@ struct Gate {
 
 impl Gate {
     fn has_room(&self) -> bool {
+        #[cfg(test)]
+        if crate::base::overload_control::is_disabled() {
+            return true;
+        }
         self.window.room() > self.reserved + self.reserved_earlier
     }
 
@@ -99,7 +106,18 @@ impl Gates {
 
 impl Admission {
     pub(super) fn new(clock: Clock) -> Self {
-        Self { gates: Mutex::default(), wake_monitor: Default::default(), clock }
+        Self {
+            gates: Mutex::default(),
+            wake_monitor: Default::default(),
+            overloaded_at: AtomicU64::new(0),
+            clock,
+        }
+    }
+
+    /// Returns when a reply was last late while requests were waiting for room.
+    pub(super) fn overloaded_at(&self) -> Option<Moment> {
+        let micros = self.overloaded_at.load(Ordering::Relaxed);
+        (micros > 0).then(|| Moment::from_micros(micros))
     }
 
     /// Counts a request if the window has room. No request of the same priority waits while there is room.
@@ -159,7 +177,11 @@ impl Admission {
     pub(super) fn note_reply(&self, link: Link, sample: Sample) {
         let mut gates = self.gates.lock();
         let gate = gates.of(link);
-        gate.window.note_reply(sample, !gate.queue.is_empty());
+        let is_used = !gate.queue.is_empty();
+        gate.window.note_reply(sample, is_used);
+        if is_used && gate.window.are_replies_late() {
+            self.overloaded_at.store(sample.received.as_micros(), Ordering::Relaxed);
+        }
         self.wake_waiters(gates);
     }
 

@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
 use crate::backend::redis::codec::error::is_reply;
@@ -35,7 +35,9 @@ async fn tick(state: &NodeState, link: Link) {
     let admission = &state.admission;
     let target = admission.target(link, state.links.round_trip());
     let answered = admission.gates.lock().of(link).window.answered();
-    sleep(target).await;
+    let due = Instant::now() + target;
+    sleep_until(due).await;
+    let runtime_delay = admission.gates.lock().of(link).window.note_timer(due.elapsed());
     let is_silent = {
         let mut gates = admission.gates.lock();
         let gate = gates.of(link);
@@ -49,7 +51,7 @@ async fn tick(state: &NodeState, link: Link) {
     }
     // Either the server has stalled, or the futures of the unanswered requests were dropped or are not polled.
     let mut ping = pin!(ping(state, link));
-    let result = if let Ok(result) = timeout(target + STALL, &mut ping).await {
+    let result = if let Ok(result) = timeout(target + STALL + runtime_delay, &mut ping).await {
         result
     } else {
         admission.gates.lock().of(link).window.note_stall();

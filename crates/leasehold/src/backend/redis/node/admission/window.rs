@@ -29,6 +29,12 @@ const REMEASURE_AFTER: Duration = Duration::from_millis(500);
 /// a bound, those clients would keep raising each other's estimates.
 const MAX_ASSUMED_ROUND_TRIP: Duration = Duration::from_millis(100);
 
+/// A request and its reply pass through about this many tasks, each of which can be as late as a timer.
+const TASKS_PER_REQUEST: u32 = 4;
+
+/// The timers of an idle runtime can be this late.
+const TIMER_RESOLUTION: Duration = Duration::from_millis(2);
+
 /// The number of requests that the window had counted when a command was sent.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Mark(u64);
@@ -49,8 +55,11 @@ pub(super) struct Window {
     answered: u64,
     /// The current series of late replies. A prompt reply ends it, and a reduction of the limit starts a new one.
     late: Option<LateReplies>,
+    are_replies_late: bool,
     /// Replaces the measured round trip if it is longer. Any faster reply lowers it.
     assumed_round_trip: Duration,
+    /// The part of a reply's delay that the client's own runtime may have caused.
+    runtime_delay: Duration,
 }
 
 #[derive(Clone, Copy)]
@@ -63,7 +72,15 @@ struct LateReplies {
 
 impl Default for Window {
     fn default() -> Self {
-        Self { limit: INITIAL_LIMIT, sent: 0, answered: 0, late: None, assumed_round_trip: Duration::ZERO }
+        Self {
+            limit: INITIAL_LIMIT,
+            sent: 0,
+            answered: 0,
+            late: None,
+            are_replies_late: false,
+            assumed_round_trip: Duration::ZERO,
+            runtime_delay: Duration::ZERO,
+        }
     }
 }
 
@@ -95,6 +112,17 @@ impl Window {
         round_trip + round_trip / 2 + QUEUEING_TIME
     }
 
+    /// Returns `true` if replies have stayed late for longer than a short pause explains.
+    pub(super) fn are_replies_late(&self) -> bool {
+        self.are_replies_late
+    }
+
+    /// Records how late a timer of the connection's runtime has fired. Returns by how much that can delay a reply.
+    pub(super) fn note_timer(&mut self, lateness: Duration) -> Duration {
+        self.runtime_delay = lateness.saturating_sub(TIMER_RESOLUTION) * TASKS_PER_REQUEST;
+        self.runtime_delay
+    }
+
     /// Records a reply. `is_used` means that requests are waiting for room.
     pub(super) fn note_reply(&mut self, sample: Sample, is_used: bool) {
         // A later reply has been read first, so this one's task was slow, and its delay says nothing about the server.
@@ -105,11 +133,13 @@ impl Window {
         self.answered = sample.mark.0;
         let delay = sample.received.since(sample.sent);
         self.assumed_round_trip = self.assumed_round_trip.min(delay);
+        let delay = delay.saturating_sub(self.runtime_delay);
         let target = self.target(sample.round_trip);
         if delay > target {
             return self.note_late_reply(delay, target, sample.received, is_used);
         }
         self.late = None;
+        self.are_replies_late = false;
         // This doubles the limit in each round trip, and so at most doubles the time in the server's queue.
         let is_prompt = delay <= (sample.round_trip.max(self.assumed_round_trip) + target) / 2;
         if is_prompt && is_used {
@@ -127,6 +157,7 @@ impl Window {
         if elapsed < target {
             return;
         }
+        self.are_replies_late = true;
         let is_at_floor = self.limit == MIN_LIMIT && self.unanswered() < MIN_LIMIT;
         if is_at_floor && is_used {
             // So few requests cannot cause the delay, so the server is probably farther away than was measured.
