@@ -11,7 +11,7 @@ use axum::routing::{get, post};
 use leasehold::{Client, ErrorKind, Held};
 use tokio::net::TcpListener;
 
-/// Call this from `main`.
+/// Call this from `main`, after installing a `tracing` subscriber.
 #[cfg(unix)]
 async fn start() -> Result<(), Box<dyn Error + Send + Sync>> {
     use tokio::signal::unix::{SignalKind, signal};
@@ -38,7 +38,7 @@ async fn serve(
     let lead = async {
         // `run` outlasts outages and lost terms. It fails if the server refuses, for example because it is full.
         while let Err(error) = election.run(address, send_outbox).await {
-            eprintln!("{error}");
+            tracing::error!("{error}");
             tokio::time::sleep(Duration::from_secs(5)).await;
         }
     };
@@ -80,11 +80,14 @@ enum ShipError {
 impl IntoResponse for ShipError {
     fn into_response(self) -> Response {
         let status = match &self {
-            Self::Lock(error) if error.kind() == ErrorKind::Busy => return StatusCode::CONFLICT.into_response(),
+            Self::Lock(error) if error.kind() == ErrorKind::Busy => {
+                tracing::debug!("{error}");
+                return StatusCode::CONFLICT.into_response();
+            }
             Self::Lock(error) if error.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
             _ => StatusCode::INTERNAL_SERVER_ERROR,
         };
-        eprintln!("{self}");
+        tracing::error!("{self}");
         status.into_response()
     }
 }

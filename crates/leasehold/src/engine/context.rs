@@ -11,7 +11,8 @@ use uuid::Uuid;
 
 use super::shutdown::ShutdownHooks;
 use super::state::{
-    CleanupQueue, Crowds, Lateness, PendingRequests, ReleaseJob, SpawnedTasks, Table, WarningLimit, Watches,
+    CleanupQueue, Crowds, Lateness, PendingRequests, ReleaseJob, SpawnedTasks, Table, UnservedCall,
+    WarningLimit, Watches,
 };
 use crate::backend::api::{Admit, Backend, BackendError, Priority};
 use crate::base::{Arrival, Background, Backoff, Clock, Keys, Moment, OwnerId, Rng};
@@ -167,6 +168,11 @@ impl Context {
             return Ok(());
         }
         self.backend.admit(Admit { keys, priority, arrival: Arrival::at(self.now()) }).await
+    }
+
+    /// Records a call that has ended without a hold. This can log, so neither the table nor a crowd may be locked.
+    pub(super) fn note_unserved(&self, call: UnservedCall<'_>) {
+        self.crowds.note_unserved(call, self.backend.status(&call.spec.keys).overloaded_at, self.now());
     }
 
     /// Passes a release to the cleanup task. The table must not be locked, because a runtime that is shutting down

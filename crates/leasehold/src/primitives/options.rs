@@ -58,8 +58,8 @@ impl Lock {
     /// While more calls arrive than a lock can serve, its queue grows until the waiters reach their limits. Callers
     /// with a shorter limit than the others then always give up before their turn, so give all callers the same limit.
     ///
-    /// If most calls give up in a long queue, they wait in the client instead, and only a few *delegates* wait in the
-    /// server's queue. Clients then take turns, and [`Busy`] may name no holder. See "Hot locks" in the manual's guarantees.
+    /// If most calls give up under a heavy load, the lock is *hot*. Its calls then wait in the client, clients take turns,
+    /// and [`Busy`] may name no holder. See "Hot locks" in the manual's guarantees.
     ///
     /// A writer, or a request for several permits, has to wait at the head of the queue until enough smaller holds have
     /// ended. If it reaches its limit there, the client remembers its place for a minute. The client's next call that
@@ -180,8 +180,9 @@ impl Lock {
     /// [`acquire`](Self::acquire) then returns [`ErrorKind::QueueFull`](crate::ErrorKind::QueueFull), or with
     /// [`max_wait`](Self::max_wait) a busy error that has [`is_queue_full`](Busy::is_queue_full) set.
     /// Queued waiters keep their positions. Waiters of disconnected clients do not count, but in a queue of more than 32
-    /// the server finds them by sampling, and can miss a few. Calls that wait in the client for an
-    /// [overloaded](Self::max_wait) lock count too, by an estimate.
+    /// the server finds them by sampling, and can miss a few. Calls that wait in the client for a
+    /// [hot](Self::max_wait) lock count too, by an estimate. Even then, a refusal means that another call was still waiting
+    /// after this one began.
     ///
     /// # Errors
     ///

@@ -13,7 +13,7 @@ use crate::backend::api::{
 };
 use crate::base::{Kind, Moment, OwnerId};
 use crate::engine::context::Context;
-use crate::engine::state::{LONG_QUEUE, Purpose, ReleaseJob, Spec, Stage, Table, Win};
+use crate::engine::state::{Joined, Purpose, ReleaseJob, Spec, Stage, Table, Win};
 use crate::lease::{self, Anchor, GrantSource, GrantedLease, RunId};
 use crate::types::{Busy, Holder, Remaining};
 
@@ -205,6 +205,7 @@ impl AcquireCall {
         let passed = table.waiters.get(keys).and_then(|lock| lock.passed);
         // An owner that asked for a hold never passes, whatever its ticket. `Some(_) <= None` is false.
         let has_passed = |ticket| !self.spec.share.is_hold() && Some(ticket) <= passed;
+        let own_waiters = table.waiters.count(keys);
         let Some(pending) = table.pending(owner) else { return };
         trace!(lock = keys.name(), owner = %self.owner, body = ?reply.body, "acquire reply");
         let stage = match &reply.body {
@@ -221,7 +222,7 @@ impl AcquireCall {
             AcquireReply::Queued { ticket, position, contention, .. } => {
                 // A grant or a withdrawal may have overtaken this reply. The owner then no longer counts as queued.
                 pending.set_queued(matches!(pending.stage, Stage::Waiting));
-                pending.has_joined_long_queue |= *position >= LONG_QUEUE;
+                pending.joined.get_or_insert(Joined::new(position + 1, own_waiters));
                 // Stores the holder and the position for a caller that may report them. `position` counts the waiters
                 // ahead, whereas `place` starts at 1.
                 if pending.wants_busy {
@@ -338,8 +339,11 @@ impl AcquireCall {
 /// has therefore not received the lock through a grant that is still valid.
 fn shows_lost_queue(reply: &AcquireReply, kind: Kind) -> bool {
     match reply {
-        // `requeued` means that the request had a ticket, but the owner was no longer in the queue.
-        AcquireReply::Queued { requeued: true, .. } | AcquireReply::Held { unclaimed: false, .. } => true,
+        // `requeued` means that the request had a ticket, but the owner was no longer in the queue. A waiter normally
+        // passes through a push message, and not through its own request.
+        AcquireReply::Queued { requeued: true, .. }
+        | AcquireReply::Free { .. }
+        | AcquireReply::Held { unclaimed: false, .. } => true,
         // At a barrier, this reply means that the server no longer knows whether the owner has passed. Elsewhere it
         // only reports the owner's tombstone.
         AcquireReply::OwnerEnded => kind == Kind::Barrier,

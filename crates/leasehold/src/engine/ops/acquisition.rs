@@ -16,7 +16,7 @@ use crate::engine::context::Context;
 use crate::engine::events::acquire_reply::AcquireCall;
 use crate::engine::state::{
     Crowd, Hold, HolderKey, OwnerState, PendingAcquire, Purpose, Record, Spec, Stage, TRACKING_DELAY,
-    Unserved, Win,
+    Unserved, UnservedCall, Weight, Win,
 };
 use crate::lease::{self, Schedule};
 use crate::types::{Busy, Error, ErrorKind, Phase};
@@ -69,8 +69,6 @@ pub(crate) struct Acquisition<'a> {
     is_spawned_work: bool,
     /// The owner waits for the calls of a crowd, and not for a call of its own.
     is_delegate: bool,
-    /// One of the call's owners has left a long queue, and the call has not got a hold since.
-    has_left_long_queue: bool,
     /// How many of the call's owners the server has rejected because of a tombstone.
     tombstones: u8,
 }
@@ -98,7 +96,6 @@ impl<'a> Acquisition<'a> {
             changed_server: false,
             is_spawned_work: context.spawned.has_current_task(),
             is_delegate: false,
-            has_left_long_queue: false,
             tombstones: 0,
         };
         acquisition.register(PendingAcquire::new(spec.clone()))?;
@@ -153,7 +150,6 @@ impl<'a> Acquisition<'a> {
         }
         let OwnerState::Pending(pending) = table.remove(self.owner.count)? else { return None };
         drop(table);
-        self.has_left_long_queue |= pending.has_joined_long_queue;
         // `cleanup` returns a release only if the owner may have left something on the server.
         if let Some(job) = pending.cleanup(self.owner) {
             self.changed_server = true;
@@ -164,7 +160,11 @@ impl<'a> Acquisition<'a> {
 
     /// Removes the owner from the table and cleans up after it now, instead of when this value is dropped.
     pub(crate) fn leave(&mut self) {
-        self.unregister();
+        let Some(pending) = self.unregister() else { return };
+        let Some(joined) = pending.joined else { return };
+        let unserved = self.limit.unserved(joined.queue_length());
+        let own_waiters = self.context.table().waiters.count(&self.spec.keys);
+        self.note_unserved(unserved, joined.weight(pending.busy().and_then(Busy::place), own_waiters));
     }
 
     pub(super) fn has_left(&self) -> bool {
@@ -179,7 +179,7 @@ impl<'a> Acquisition<'a> {
         let pending = table.delegate(delegate)?;
         let Stage::Won(win) = pending.stage else { return None };
         pending.crowd = None;
-        pending.has_joined_long_queue = false;
+        pending.joined = None;
         pending.wants_busy = wants_busy;
         pending.is_spawned_work = self.is_spawned_work;
         let spec = std::mem::replace(&mut pending.spec, self.spec.clone());
@@ -191,15 +191,20 @@ impl<'a> Acquisition<'a> {
     }
 
     /// Records that `max_waiters` has refused the call, and returns its error.
-    pub(super) fn queue_full_error(&self) -> Error {
-        self.note_unserved(Unserved::Refused);
+    pub(super) fn queue_full_error(&self, weight: Weight) -> Error {
+        self.note_unserved(Unserved::Refused, weight);
         let message = self.busy().map_or("the queue is full".to_owned(), |busy| busy.to_string());
         self.annotate(Error::new(ErrorKind::QueueFull, message))
     }
 
-    fn note_unserved(&self, unserved: Unserved) {
+    fn note_unserved(&self, unserved: Unserved, weight: Weight) {
         if !self.is_delegate && self.spec.share.is_hold() {
-            self.context.crowds.note_unserved(self.spec, unserved, self.context.now());
+            self.context.note_unserved(UnservedCall {
+                spec: self.spec,
+                unserved,
+                weight,
+                started: self.started,
+            });
         }
     }
 
@@ -433,7 +438,6 @@ impl<'a> Acquisition<'a> {
             holder: HolderKey::current(&spec.keys),
         });
         drop(table);
-        self.has_left_long_queue = false;
         if self.is_blocked {
             context.crowds.note_served(spec);
         }
@@ -483,9 +487,6 @@ impl<'a> Acquisition<'a> {
 impl Drop for Acquisition<'_> {
     fn drop(&mut self) {
         self.leave();
-        if self.has_left_long_queue {
-            self.note_unserved(Unserved::GaveUp);
-        }
         if self.is_blocked && !self.is_delegate {
             metrics::waiters_changed(&self.spec.class, -1);
         }

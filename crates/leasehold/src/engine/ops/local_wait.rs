@@ -11,9 +11,10 @@ use super::acquisition::Acquisition;
 use super::busy::MAX_AGE_OF_BUSY;
 use super::queue::Progress;
 use super::time_limit::TimeLimit;
+use crate::backend::api::Delivery;
 use crate::base::{Arrival, Moment};
 use crate::engine::context::Context;
-use crate::engine::state::{Crowd, Message, Sighting, Spec, Win};
+use crate::engine::state::{Crowd, Message, Room, Sighting, Spec, UnservedCall, Win};
 use crate::lease::{GrantSource, GrantedLease};
 use crate::types::{Busy, Error, Phase, Remaining};
 
@@ -37,7 +38,7 @@ pub(super) async fn wait(
     let mut place = match Place::take(context, crowd, spec, started, limit).await {
         Ok(Some(place)) => place,
         Ok(None) => return Ok(LocalWait::Dismissed),
-        Err(busy) => return Err(refuse(acquisition, busy)?),
+        Err(busy) => return Err(refuse(acquisition, crowd, busy)?),
     };
     acquisition.mark_blocked();
     // Like a waiter that withdraws, the call accepts a grant until it knows that the lock is busy.
@@ -63,7 +64,7 @@ pub(super) async fn wait(
                 to_be_claimed(win)
             }))
         }
-        Ok(Message::QueueFull(busy)) => Err(refuse(acquisition, Busy { holder: None, ..busy })?),
+        Ok(Message::QueueFull(busy)) => Err(refuse(acquisition, crowd, busy)?),
         Err(_) => Ok(LocalWait::Dismissed),
     }
 }
@@ -72,6 +73,7 @@ pub(super) async fn wait(
 struct Place<'a> {
     context: &'a Context,
     crowd: &'a Crowd,
+    spec: &'a Arc<Spec>,
     arrival: Arrival,
     limit: TimeLimit,
     message: oneshot::Receiver<Message>,
@@ -82,36 +84,41 @@ impl<'a> Place<'a> {
     async fn take(
         context: &'a Context,
         crowd: &'a Crowd,
-        spec: &Arc<Spec>,
+        spec: &'a Arc<Spec>,
         started: Moment,
         limit: TimeLimit,
     ) -> Result<Option<Self>, Busy> {
         let arrival = Arrival::at(started);
         loop {
             let news = crowd.news.notified();
-            {
+            let is_full = {
                 let mut state = crowd.state();
                 if state.has_ended {
                     return Ok(None);
-                } else if !state.is_full(context.now()) {
-                    let (sender, message) = oneshot::channel();
-                    state.calls.push(arrival, sender);
-                    state.spec = spec.clone();
-                    let needs_delegate = state.next_delegate_at() != Moment::NEVER;
-                    drop(state);
-                    if needs_delegate {
-                        crowd.wake_task.notify_one();
-                    }
-                    return Ok(Some(Self { context, crowd, arrival, limit, message }));
                 }
+                match state.room(started, context.now()) {
+                    Room::Available => {
+                        let (sender, message) = oneshot::channel();
+                        state.add_call(spec, arrival, sender);
+                        let needs_delegate = state.next_delegate_at() != Moment::NEVER;
+                        drop(state);
+                        if needs_delegate {
+                            crowd.wake_task.notify_one();
+                        }
+                        return Ok(Some(Self { context, crowd, spec, arrival, limit, message }));
+                    }
+                    Room::Refused(busy) => return Err(busy),
+                    Room::Full => true,
+                    Room::Unknown => false,
+                }
+            };
+            if is_full {
+                // Like any other `Busy`, a refusal needs a recent reply that shows a busy lock.
+                if let Some(busy) = busy_at(context, crowd, spec, started, started) {
+                    return Err(busy);
+                }
+                crowd.ask_for_reply();
             }
-            // Like any other `Busy`, a refusal needs a recent reply that shows a busy lock.
-            if let Some(busy) =
-                busy_at(context, crowd, spec, started, started).or_else(|| refusal(context, crowd))
-            {
-                return Err(busy);
-            }
-            crowd.ask_for_reply();
             news.await;
         }
     }
@@ -119,14 +126,21 @@ impl<'a> Place<'a> {
 
 impl Drop for Place<'_> {
     fn drop(&mut self) {
-        let is_dropped = !self.limit.has_passed();
-        let mut state = self.crowd.state();
-        let sender = state.remove_call(self.arrival, is_dropped, self.context.now());
+        let Self { context, crowd, spec, arrival, limit, .. } = *self;
+        let mut state = crowd.state();
+        let unserved = limit.unserved(state.demand());
+        let weight = state.weight();
+        let sender = state.remove_call(arrival, unserved, context.now());
         let was_last = state.calls.is_empty();
         // Dropping the sender can wake a task, so the crowd is unlocked first.
-        drop((state, sender));
+        drop(state);
+        if sender.is_some() {
+            context.note_unserved(UnservedCall { spec, unserved, weight, started: arrival.at });
+        }
         if was_last {
-            self.crowd.wake_task.notify_one();
+            crowd.wake_task.notify_one();
+            // Other calls may be waiting for the server's decision about this one.
+            crowd.news.notify_waiters();
         }
     }
 }
@@ -177,20 +191,16 @@ fn busy_at(context: &Context, crowd: &Crowd, spec: &Spec, started: Moment, at: M
     }
     // An earlier reply still shows a busy lock if the server is answering, and no grant can have been lost. The holder
     // may have changed.
-    let left = blocked_until.since(context.now());
-    let may_have_missed_grant =
-        || context.table().waiters.get(&spec.keys).is_some_and(|lock| lock.missed_push_since(seen_at));
-    let is_blocked = !left.is_zero()
-        && is_recent(context.backend.status(&spec.keys).answered_at)
-        && !may_have_missed_grant();
-    is_blocked.then_some(Busy { holder: None, remaining: Remaining::For(left), ..busy })
-}
-
-/// Returns the server's refusal of a delegate, while no other delegate may ask. Its holder may have left since.
-fn refusal(context: &Context, crowd: &Crowd) -> Option<Busy> {
-    let state = crowd.state();
-    let sighting = state.sighting.as_ref().filter(|_| state.is_paused(context.now()))?;
-    Some(Busy { holder: None, ..sighting.busy.clone() })
+    let Remaining::For(lease) = busy.remaining else { return None };
+    let now = context.now();
+    let status = context.backend.status(&spec.keys);
+    let may_have_missed_grant = || {
+        status.delivery != Delivery::Push
+            || context.table().waiters.get(&spec.keys).is_some_and(|lock| lock.missed_push_since(seen_at))
+    };
+    let is_blocked = now < blocked_until && is_recent(status.answered_at) && !may_have_missed_grant();
+    let remaining = Remaining::For(lease.saturating_sub(now.since(seen_at)));
+    is_blocked.then_some(Busy { holder: None, remaining, ..busy })
 }
 
 /// Returns `busy`, or an error if the required replicas are missing. A recent probe serves the whole crowd.
@@ -206,11 +216,12 @@ async fn confirm_busy(acquisition: &mut Acquisition<'_>, crowd: &Crowd, busy: Bu
 }
 
 /// Returns the error for a call that `max_waiters` refuses. Fails if the client has been closed.
-fn refuse(acquisition: &Acquisition<'_>, busy: Busy) -> Result<Error, Error> {
+fn refuse(acquisition: &Acquisition<'_>, crowd: &Crowd, busy: Busy) -> Result<Error, Error> {
     let busy = Busy { queue_full: true, place: None, ..busy };
     let sighting = Sighting { busy, at: acquisition.context.now() };
     acquisition.with_pending(|pending| pending.sighting = Some(Box::new(sighting)))?;
-    Ok(acquisition.queue_full_error())
+    let weight = crowd.state().weight();
+    Ok(acquisition.queue_full_error(weight))
 }
 
 /// Makes a hold that has another call's label look like a grant, so that a claim stores the right label.

@@ -15,7 +15,7 @@ use super::join;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::{Kind, LostReason};
 use crate::engine::events::{timers, withdrawal};
-use crate::engine::state::{Purpose, Stage, Win};
+use crate::engine::state::{Purpose, Stage, Weight, Win};
 use crate::types::{Busy, ClientHolder, Error, ErrorKind, Holder, Phase};
 
 /// A callback that reports who holds the lock while the caller waits.
@@ -185,7 +185,7 @@ pub(super) async fn recover(
         }
         // The key holds another program's value that is not a lock or never expires.
         Stage::Foreign(message) => Err(acquisition.annotate(Error::new(ErrorKind::Foreign, message))),
-        Stage::QueueFull => Err(acquisition.queue_full_error()),
+        Stage::QueueFull => Err(acquisition.queue_full_error(Weight::One)),
         // The owner has a tombstone, so only a new owner can acquire the lock.
         _ => acquisition.restart(),
     }

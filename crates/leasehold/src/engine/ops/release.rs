@@ -9,7 +9,7 @@ use crate::backend::api::{BackendError, ReleaseReply, Reply};
 use crate::base::{Class, HoldState, Keys, Kind, LostReason, Moment, Outcome, OwnerId, metrics, panic};
 use crate::engine::context::Context;
 use crate::engine::events::{grant, loss, timers, withdrawal, work};
-use crate::engine::state::{IfAbandoned, Record, ReleaseJob, Unserved};
+use crate::engine::state::{IfAbandoned, Record, ReleaseJob, Unserved, UnservedCall, Weight};
 use crate::types::{Error, Phase};
 
 /// Releases a hold whose last guard is gone. If the release fails or the future is dropped, the cleanup task takes
@@ -111,7 +111,12 @@ fn apply_reply(
     }
     if let (Some(waiter), ReleaseReply::Released { .. }) = (&job.waiter, &reply.body) {
         // The call was dropped just as it got a grant. If most calls are, even a short queue starts no holds.
-        context.crowds.note_unserved(waiter, Unserved::GaveUp, context.now());
+        context.note_unserved(UnservedCall {
+            spec: waiter,
+            unserved: Unserved::WastedGrant,
+            weight: Weight::One,
+            started: sent,
+        });
     }
     match &reply.body {
         // A side key of the wrong type, or a channel that the ACL denies, has prevented the hand-over.

@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::base::Keys;
 use crate::engine::context::Context;
+use crate::engine::state::Unserved;
 
 /// The fixed part of the grace period. It covers a new connection, and the delays of a busy machine.
 const GRACE: Duration = Duration::from_millis(500);
@@ -70,6 +71,15 @@ impl TimeLimit {
 
     pub(super) fn has_passed(self) -> bool {
         self.0.is_some_and(|limit| Instant::now() >= limit)
+    }
+
+    /// Describes a call with this limit that leaves a queue now.
+    pub(super) fn unserved(self, queue_length: u64) -> Unserved {
+        if self.has_passed() {
+            Unserved::TimedOut { queue_length }
+        } else {
+            Unserved::Dropped { queue_length }
+        }
     }
 
     /// Runs `step`, and returns `None` if the limit passes first. `step` is polled at least once.

@@ -9,7 +9,8 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 
 use super::delegate_limit::DelegateLimit;
-use super::pressure::{LONG_QUEUE, Pressure, Unserved};
+use super::load::Weight;
+use super::pressure::{Pressure, Unserved};
 use super::sighting::Sighting;
 use super::spec::Spec;
 use crate::backend::api::BackendError;
@@ -30,6 +31,17 @@ pub(crate) enum Message {
     Offer { owner: u64, taken: oneshot::Sender<()> },
     /// The server has refused the delegate because of `max_waiters`.
     QueueFull(Busy),
+}
+
+/// Whether `max_waiters` lets a call join the crowd.
+pub(crate) enum Room {
+    Available,
+    /// The server has not decided about the crowd's first call yet.
+    Unknown,
+    /// The crowd's own calls have reached their share of the limit.
+    Full,
+    /// The server's queue was full.
+    Refused(Busy),
 }
 
 pub(crate) type Calls = LocalQueue<oneshot::Sender<Message>>;
@@ -57,6 +69,8 @@ pub(crate) struct CrowdState {
     /// The delegates that are in the server's queue or on their way to it.
     delegates: u64,
     limit: DelegateLimit,
+    /// The server has queued a delegate for the current calls, so `max_waiters` can no longer refuse them.
+    is_admitted: bool,
     /// The server has refused a delegate, so no other is sent before this time.
     paused_until: Moment,
     /// The length of the server's queue when a delegate last joined it, and that time.
@@ -86,6 +100,7 @@ impl Crowd {
             age_at_give_up: Duration::from_secs(1),
             call_left_at: now,
             delegates: 0,
+            is_admitted: false,
             paused_until: Moment::default(),
             queue_length: 1,
             joined_at: now,
@@ -112,45 +127,67 @@ impl Crowd {
 
 /// The calls' side.
 impl CrowdState {
+    /// Estimates how many clients have delegates in the server's queue.
+    fn clients(&self) -> u64 {
+        (self.queue_length / self.delegates.max(1)).max(1)
+    }
+
     /// Estimates how long the server's queue would be without delegates, if all clients had as many calls as this one.
-    fn demand(&self) -> u64 {
-        let clients = self.queue_length / self.delegates.max(1);
-        self.calls.len() as u64 * clients.max(1)
+    pub(crate) fn demand(&self) -> u64 {
+        self.calls.len() as u64 * self.clients()
     }
 
-    /// Returns `true` if the server has just refused a delegate.
-    pub(crate) fn is_paused(&self, now: Moment) -> bool {
-        now < self.paused_until
+    pub(crate) fn weight(&self) -> Weight {
+        Weight::Estimated { clients: self.clients() }
     }
 
-    /// Returns `true` if `max_waiters` refuses a new call.
-    pub(crate) fn is_full(&self, now: Moment) -> bool {
-        match self.spec.max_waiters {
-            0 => false,
-            // The server decides about the first call, by accepting or refusing its delegate.
-            _ if self.calls.is_empty() => self.delegates == 0 && self.is_paused(now),
-            max_waiters if now.since(self.joined_at) > MAX_AGE_OF_LENGTH => {
-                self.calls.len() as u64 >= max_waiters.into()
-            }
-            max_waiters => self.demand() >= max_waiters.into(),
+    /// Applies `max_waiters` to a call that began at `started`.
+    ///
+    /// A refusal promises that another call was waiting after that time. Only one of the crowd's own calls shows that, or
+    /// the server's reply to a later request.
+    pub(crate) fn room(&self, started: Moment, now: Moment) -> Room {
+        let is_length_recent = now.since(self.joined_at) <= MAX_AGE_OF_LENGTH;
+        let waiters = if is_length_recent { self.demand() } else { self.calls.len() as u64 };
+        if let Some(busy) = self.refusal_since(started) {
+            Room::Refused(busy)
+        } else if self.spec.max_waiters == 0 || self.calls.is_empty() {
+            Room::Available
+        } else if !self.is_admitted {
+            Room::Unknown
+        } else if waiters >= self.spec.max_waiters.into() {
+            Room::Full
+        } else {
+            Room::Available
         }
+    }
+
+    /// Returns the server's refusal of a delegate, if that request was not sent before `time`.
+    fn refusal_since(&self, time: Moment) -> Option<Busy> {
+        let Sighting { busy, at } = self.sighting.as_ref()?;
+        (busy.queue_full && *at >= time).then(|| busy.clone())
+    }
+
+    pub(crate) fn add_call(&mut self, spec: &Arc<Spec>, arrival: Arrival, call: oneshot::Sender<Message>) {
+        if self.calls.is_empty() && self.delegates == 0 {
+            // The server decides about the first call, by accepting or refusing its delegate.
+            self.is_admitted = false;
+        }
+        self.calls.push(arrival, call);
+        self.spec = spec.clone();
     }
 
     /// Removes a call that has reached its time limit or was dropped, unless it has just got a message.
     pub(crate) fn remove_call(
         &mut self,
         arrival: Arrival,
-        is_dropped: bool,
+        unserved: Unserved,
         now: Moment,
     ) -> Option<oneshot::Sender<Message>> {
         self.call_left_at = now;
-        let is_queue_long = self.demand() > LONG_QUEUE;
         // A call at its time limit can still use a grant, so only a dropped one makes the queue serve the newest.
+        let is_dropped = matches!(unserved, Unserved::Dropped { .. });
         let call = if is_dropped { self.calls.give_up(arrival, now) } else { self.calls.remove(arrival) }?;
         self.age_at_give_up = now.since(arrival.at);
-        if is_queue_long {
-            self.pressure.note_unserved(Unserved::GaveUp, now);
-        }
         Some(call)
     }
 
@@ -166,7 +203,9 @@ impl CrowdState {
     /// Returns when the crowd ends or begins to drain, unless something changes until then.
     pub(crate) fn ends_at(&self) -> Moment {
         let is_idle = self.delegates > 0 && self.calls.is_empty();
-        let idle_until = if is_idle { self.call_left_at + MAX_IDLE_TIME } else { Moment::NEVER };
+        // An idle delegate would fill the queue, although no call is waiting.
+        let idle_time = if self.spec.max_waiters > 0 { Duration::ZERO } else { MAX_IDLE_TIME };
+        let idle_until = if is_idle { self.call_left_at + idle_time } else { Moment::NEVER };
         self.pressure.ends_at().min(idle_until)
     }
 
@@ -185,7 +224,11 @@ impl CrowdState {
     /// Counts a new delegate. Returns its options, and whether it is the only one.
     pub(crate) fn add_delegate(&mut self) -> (Arc<Spec>, bool) {
         self.delegates += 1;
-        (self.spec.clone(), self.delegates == 1)
+        let mut spec = self.spec.clone();
+        if self.is_admitted && spec.max_waiters > 0 {
+            Arc::make_mut(&mut spec).max_waiters = 0;
+        }
+        (spec, self.delegates == 1)
     }
 
     /// Records that a delegate has left the queue, with or without a hold.
@@ -198,10 +241,17 @@ impl CrowdState {
         self.limit.note_turn(found_room, waited, round_trip);
     }
 
-    /// Records that the server has refused a delegate. Returns the calls that are left without one.
-    pub(crate) fn note_refusal(&mut self, paused_until: Moment) -> Calls {
+    /// Records that the server has refused a delegate. Returns the call that this refuses, and the reply.
+    pub(crate) fn note_refusal(
+        &mut self,
+        paused_until: Moment,
+        now: Moment,
+    ) -> Option<(oneshot::Sender<Message>, Busy)> {
         self.paused_until = paused_until;
-        if self.delegates == 0 { std::mem::take(&mut self.calls) } else { Calls::default() }
+        self.queue_length = self.spec.max_waiters.into();
+        // The delegate's call may have been dropped, and a later one may have taken its place.
+        let busy = self.refusal_since(self.calls.oldest()?)?;
+        Some((self.calls.pop(now)?, busy))
     }
 
     /// Records that a delegate's request has ended.
@@ -213,6 +263,7 @@ impl CrowdState {
     /// Records what the reply to a delegate has shown. `has_joined` means that it was not queued before that request.
     pub(super) fn note_sighting(&mut self, sighting: &Sighting, is_queued: bool, has_joined: bool) {
         let Sighting { busy, at } = sighting;
+        self.is_admitted |= is_queued;
         if let Some(place) = busy.place.filter(|_| has_joined) {
             self.queue_length = place;
             self.joined_at = *at;

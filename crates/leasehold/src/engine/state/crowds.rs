@@ -6,12 +6,15 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use tracing::warn;
 
 use super::crowd::Crowd;
+use super::load::{Load, Weight};
 use super::pressure::Unserved;
 use super::spec::Spec;
+use super::warning_limit::WarningLimit;
 use crate::backend::api::Share;
-use crate::base::{Keys, Moment};
+use crate::base::{Keys, Moment, panic};
 use crate::lease::LeaseKind;
 
 /// The options that a delegate sends to the server, and that its calls must therefore share. The label is not among them,
@@ -43,17 +46,32 @@ pub(super) fn have_same_terms(one: &Spec, other: &Spec) -> bool {
     Terms::of(one) == Terms::of(other)
 }
 
-/// Has an entry from the first unserved call with some terms until their [pressure](super::pressure) has ended.
+/// A call that has ended without a hold.
+#[derive(Clone, Copy)]
+pub(crate) struct UnservedCall<'a> {
+    pub(crate) spec: &'a Arc<Spec>,
+    pub(crate) unserved: Unserved,
+    pub(crate) weight: Weight,
+    pub(crate) started: Moment,
+}
+
+/// Has an entry from the first costly call with some terms until their [pressure](super::pressure) has ended.
 #[derive(Default)]
 pub(crate) struct Crowds {
     by_terms: Mutex<HashMap<Terms, Arc<Crowd>>>,
     /// The entries that the delegate task has not seen yet.
     new: Mutex<Vec<Arc<Crowd>>>,
     added: Notify,
+    load: Mutex<Load>,
+    warnings: Mutex<WarningLimit>,
 }
 
 impl Crowds {
     fn get(&self, spec: &Spec) -> Option<Arc<Crowd>> {
+        #[cfg(test)]
+        if crate::base::overload_control::is_disabled() {
+            return None;
+        }
         let by_terms = self.by_terms.lock();
         // Every wait gets here, and most clients never have a crowd.
         if by_terms.is_empty() { None } else { by_terms.get(&Terms::of(spec)).cloned() }
@@ -70,15 +88,35 @@ impl Crowds {
         }
     }
 
-    pub(crate) fn note_unserved(&self, spec: &Arc<Spec>, unserved: Unserved, now: Moment) {
+    /// Records a call that has ended without a hold, and warns if that makes its lock hot.
+    pub(crate) fn note_unserved(&self, call: UnservedCall<'_>, overloaded_at: Option<Moment>, now: Moment) {
+        let UnservedCall { spec, unserved, weight, started } = call;
+        let load = self.load.lock().note_unserved(weight, started, overloaded_at, now);
+        if !unserved.is_costly(load) || !self.add_pressure(spec, unserved, now) {
+            return;
+        }
+        let Some(times) = self.warnings.lock().count(now) else { return };
+        // A destructor may be calling this, and a `tracing` subscriber may panic.
+        panic::contain("drop", || {
+            warn!(
+                lock = spec.keys.name(),
+                times,
+                "the lock is hot: most calls end without it, so they now wait in the client, and clients take turns"
+            );
+        });
+    }
+
+    /// Returns `true` if the pressure has become high.
+    fn add_pressure(&self, spec: &Arc<Spec>, unserved: Unserved, now: Moment) -> bool {
         let mut added = None;
         let add = || Arc::clone(added.insert(Arc::new(Crowd::new(spec.clone(), now))));
         let crowd = self.by_terms.lock().entry(Terms::of(spec)).or_insert_with(add).clone();
-        crowd.state().pressure.note_unserved(unserved, now);
+        let has_become_high = crowd.state().pressure.note_unserved(unserved, now);
         if let Some(crowd) = added {
             self.new.lock().push(crowd);
             self.added.notify_one();
         }
+        has_become_high
     }
 
     /// Waits for new entries. The caller must [`remove`](Self::remove) each when it has ended.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::cleanup_queue::ReleaseJob;
 use super::crowd::Crowd;
+use super::load::Weight;
 use super::sighting::Sighting;
 use super::spec::Spec;
 use crate::backend::api::{BackendError, LastContact, Ticket};
@@ -51,10 +52,37 @@ pub(crate) struct PendingAcquire {
     pub(crate) error: Option<Box<BackendError>>,
     /// Set while the owner is a delegate, which waits for the calls of this crowd.
     pub(crate) crowd: Option<Arc<Crowd>>,
-    /// The call has joined a long queue, and so adds to the pressure for a crowd if it gives up.
-    pub(crate) has_joined_long_queue: bool,
+    /// What the call found when it joined the queue, which shows the load if it gives up.
+    pub(crate) joined: Option<Joined>,
     /// The call is a part of spawned work, so it continues while a closing client waits for that work.
     pub(crate) is_spawned_work: bool,
+}
+
+/// The queue at the time when a call joined it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Joined {
+    place: u32,
+    own_waiters: u32,
+}
+
+impl Joined {
+    pub(crate) fn new(place: u64, own_waiters: u64) -> Self {
+        let [place, own_waiters] = [place, own_waiters].map(|count| count.try_into().unwrap_or(u32::MAX));
+        Self { place, own_waiters }
+    }
+
+    pub(crate) fn queue_length(self) -> u64 {
+        self.place.into()
+    }
+
+    /// Returns the weight of a call that leaves from `place`, while its client has `own_waiters`.
+    pub(crate) fn weight(self, place: Option<u64>, own_waiters: u64) -> Weight {
+        Weight::Measured {
+            advanced: place.map_or(0, |place| self.queue_length().saturating_sub(place)),
+            // The first calls of a burst join before the client has counted the others.
+            own_waiters: own_waiters.max(self.own_waiters.into()),
+        }
+    }
 }
 
 /// How far an owner has got with joining the lock's queue.
@@ -160,7 +188,7 @@ impl PendingAcquire {
             wants_busy: true,
             error: None,
             crowd: None,
-            has_joined_long_queue: false,
+            joined: None,
             is_spawned_work: false,
         }
     }
@@ -178,6 +206,7 @@ impl PendingAcquire {
             error: self.error.clone(),
             is_spawned_work: self.is_spawned_work,
             crowd: self.crowd.clone(),
+            joined: self.joined,
             ..Self::new(self.spec.clone())
         }
     }
@@ -187,8 +216,8 @@ impl PendingAcquire {
         // The owner is still queued if its withdrawal has failed. `Known` becomes `Unknown`, because `wrote_nothing`
         // would otherwise cancel the release if the try finds the lock busy.
         let residue = if self.residue == ServerResidue::None { self.residue } else { ServerResidue::Unknown };
-        let Self { spec, is_spawned_work, former_owners, .. } = self;
-        Self { residue, former_owners, is_spawned_work, ..Self::new(spec) }
+        let Self { spec, is_spawned_work, former_owners, joined, .. } = self;
+        Self { residue, former_owners, joined, is_spawned_work, ..Self::new(spec) }
     }
 
     /// Whether the owner is in the queue or about to join it. Only then can a grant be meant for it.

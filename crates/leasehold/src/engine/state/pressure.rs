@@ -1,14 +1,17 @@
-//! Decides when the calls for a lock are a crowd: most of them keep ending without a hold.
+//! Decides when the calls for a lock are a crowd: most of them keep ending without a hold, and that is costly.
 //!
-//! A long queue in which nobody gives up costs the server only its holds, and a short one costs it little. Both keep their
-//! order, because delegates would starve a client that calls only now and then.
+//! Any other queue keeps its order, because a client with delegates gets only one turn in each round.
 
 use std::time::Duration;
 
+use super::load::Level;
 use crate::base::Moment;
 
-/// A queue with more waiters than this is long. The length shows the demand of all clients.
-pub(crate) const LONG_QUEUE: u64 = 64;
+/// A queue with more waiters than this is long.
+const LONG_QUEUE: u64 = 64;
+
+/// The same on an overloaded server, where the clients' windows keep each queue short.
+const LONG_QUEUE_IF_OVERLOADED: u64 = 4;
 
 /// A crowd forms once this many more calls have given up than were served.
 const GIVE_UPS: u8 = 3;
@@ -23,10 +26,29 @@ const LIFETIME: Duration = Duration::from_secs(5);
 /// Why a call has ended without a hold.
 #[derive(Clone, Copy)]
 pub(crate) enum Unserved {
-    /// It has given up in a long queue, or was dropped just as it got a grant.
-    GaveUp,
+    /// It has reached its time limit.
+    TimedOut { queue_length: u64 },
+    /// Its future was dropped.
+    Dropped { queue_length: u64 },
+    /// Its future was dropped just as it got a grant.
+    WastedGrant,
     /// The queue had reached `max_waiters`.
     Refused,
+}
+
+impl Unserved {
+    /// Returns `true` if the call adds to the pressure.
+    pub(super) fn is_costly(self, load: Level) -> bool {
+        let long_queue = if load == Level::Overloaded { LONG_QUEUE_IF_OVERLOADED } else { LONG_QUEUE };
+        match self {
+            Self::TimedOut { queue_length } => load != Level::Light && queue_length > long_queue,
+            Self::Refused => load != Level::Light,
+            // These count at any load. The plain queue would serve only calls that are about to be dropped, and no work
+            // would finish.
+            Self::Dropped { queue_length } => queue_length > long_queue,
+            Self::WastedGrant => true,
+        }
+    }
 }
 
 pub(crate) struct Pressure {
@@ -50,16 +72,20 @@ impl Pressure {
         self.ends_at
     }
 
-    pub(crate) fn note_unserved(&mut self, unserved: Unserved, now: Moment) {
+    /// Returns `true` if the pressure has become high.
+    pub(crate) fn note_unserved(&mut self, unserved: Unserved, now: Moment) -> bool {
         let (count, threshold) = match unserved {
-            Unserved::GaveUp => (&mut self.give_ups, GIVE_UPS),
+            Unserved::TimedOut { .. } | Unserved::Dropped { .. } | Unserved::WastedGrant => {
+                (&mut self.give_ups, GIVE_UPS)
+            }
             Unserved::Refused => (&mut self.refusals, REFUSALS),
         };
         *count = threshold.min(*count + 1);
-        if *count == threshold {
-            self.is_high = true;
-            self.ends_at = now + LIFETIME;
+        if *count < threshold {
+            return false;
         }
+        self.ends_at = now + LIFETIME;
+        !std::mem::replace(&mut self.is_high, true)
     }
 
     pub(crate) fn note_served(&mut self) {

@@ -117,6 +117,11 @@ impl Waiters {
         self.locks.get_mut(keys)
     }
 
+    /// Returns the number of the client's waiters for a lock.
+    pub(crate) fn count(&self, keys: &Keys) -> u64 {
+        self.get(keys).map_or(0, |lock| lock.claim_times.len() as u64)
+    }
+
     /// Returns the locks in order, so that the client's requests do not depend on the hasher's random seed.
     pub(crate) fn locks(&self) -> impl Iterator<Item = &Keys> {
         self.locks.keys().collect::<BTreeSet<_>>().into_iter()

@@ -24,7 +24,7 @@ use crate::engine::ops::acquisition::Acquisition;
 use crate::engine::ops::queue::wait_for_turn;
 use crate::engine::state::{Crowd, Message, Pressure, Spec, Win};
 use crate::lease;
-use crate::types::{Busy, ClientHolder, ErrorKind};
+use crate::types::{ClientHolder, ErrorKind};
 
 /// The least time between two requests that only ask whether the lock is still busy, or its queue still full. It is half
 /// of the time for which a reply shows that.
@@ -150,11 +150,9 @@ async fn delegate(context: &Context, crowd: &Arc<Crowd>, spec: Arc<Spec>, is_onl
             if found_room && crowd.state().calls.is_empty() { Next::End } else { next }
         }
         Ok(None) => Next::Continue,
-        Err(error) => match delegate.busy().filter(|_| error.kind() == ErrorKind::QueueFull) {
-            Some(busy) => refuse_calls(context, crowd, &busy),
-            // Each call gets this permanent error from its own request.
-            None => Next::End,
-        },
+        Err(error) if error.kind() == ErrorKind::QueueFull => refuse_call(context, crowd),
+        // Each call gets this permanent error from its own request.
+        Err(_) => Next::End,
     }
 }
 
@@ -179,14 +177,16 @@ async fn offer(context: &Context, crowd: &Crowd, spec: &Spec, owner: u64) -> Nex
     }
 }
 
-/// Pauses the crowd's delegates because the server's queue is full, and refuses the calls that are left without one.
-fn refuse_calls(context: &Context, crowd: &Crowd, busy: &Busy) -> Next {
+/// Pauses the crowd's delegates because the server's queue is full, and refuses the first call.
+fn refuse_call(context: &Context, crowd: &Crowd) -> Next {
     let now = context.now();
     let pause = ASKING_INTERVAL + context.rng.below(ASKING_INTERVAL / 2);
-    let mut calls = crowd.state().note_refusal(now + pause);
-    while let Some(call) = calls.pop(now) {
-        let _ = call.send(Message::QueueFull(busy.clone()));
+    let refused = crowd.state().note_refusal(now + pause, now);
+    if let Some((call, busy)) = refused {
+        let _ = call.send(Message::QueueFull(busy));
     }
+    // Another call can now be the first.
+    crowd.news.notify_waiters();
     Next::Continue
 }
 

@@ -11,6 +11,7 @@ mod holding;
 mod jobs;
 mod large_requests;
 mod late_server;
+mod light_load;
 mod load;
 mod missed_release;
 mod overload;

@@ -17,7 +17,7 @@ fn measure(layout: Layout, clients: usize, sale: Sale) -> (usize, usize) {
             peers.push(scene.peer("shop", builder).await);
         }
         let results = Arc::default();
-        sale.run(&peers, sale.limit * 3, &results).await;
+        sale.run(&peers, sale.time_to_form_crowds(), &results).await;
         let commands = count_commands(&scene, &peers);
         let holds = sale.count_holds(&peers, ms(300), &results).await;
         *measured.lock() = (commands.load(Relaxed), holds);
@@ -84,7 +84,7 @@ fn a_large_semaphore_stays_busy_for_a_near_and_for_a_distant_client() {
                 ..SALE
             };
             let results = Arc::default();
-            sale.run(&peers, SECOND, &results).await;
+            sale.run(&peers, SECOND + sale.time_to_form_crowds(), &results).await;
             // A permit is unused during the release and the claim.
             let cycle = sale.hold_time + (distance * 2 + ms(2)) * 2;
             let holds = sale.count_holds(&peers, cycle * 2, &results).await;

@@ -17,8 +17,12 @@ fn a_quiet_client_is_served_beside_many_busy_ones() {
     Scene::run(Layout::Standalone, async |scene| {
         let busy_clients: u32 = test_size::choose(20, 100, 100);
         let peers = peers(&scene, 1 + busy_clients as usize).await;
-        let sale =
-            Sale { rate: 17 * busy_clients, limit: ms(600), hold_time: ms(200) / busy_clients, ..SALE };
+        let sale = Sale {
+            rate: 1_000 + 17 * busy_clients,
+            limit: ms(600),
+            hold_time: ms(200) / busy_clients,
+            ..SALE
+        };
         let results = Arc::default();
         assert_eq!(sale.during(&peers[1..], &results, quiet_calls(&peers[0], sale, 5)).await, 5);
         finish(&scene, &results).await;
@@ -42,7 +46,7 @@ fn clients_take_turns_however_many_calls_they_have() {
         let peers = peers(&scene, 2).await;
         let [busy, busier] = [SharedResults::default(), SharedResults::default()];
         let holds = async |sale: Sale, peer, results| {
-            sale.run(peer, ms(300), results).await;
+            sale.run(peer, ms(500), results).await;
             sale.count_holds(peer, ms(600), results).await
         };
         let (fewer, more) = tokio::join!(
@@ -58,7 +62,7 @@ fn clients_take_turns_however_many_calls_they_have() {
 fn a_large_request_is_served_beside_a_crowd_of_small_ones() {
     Scene::run(Layout::Standalone, async |scene| {
         let peers = peers(&scene, 3).await;
-        let sale = Sale { primitive: Primitive::Permits(1, 4), ..SALE };
+        let sale = Sale { primitive: Primitive::Permits(1, 4), rate: 2_000, ..SALE };
         let large = Sale { primitive: Primitive::Permits(3, 4), ..SALE };
         assert_eq!(sale.during(&peers[1..], &Arc::default(), quiet_calls(&peers[0], large, 5)).await, 5);
     });
@@ -72,14 +76,14 @@ fn a_crowd_of_readers_is_served_together_between_writers() {
         let writers = Sale { primitive: Primitive::Writer, ..SALE };
         let reads = async {
             let results = Arc::default();
-            readers.run(&peers[..1], ms(300), &results).await;
+            readers.run(&peers[..1], ms(1_000), &results).await;
             readers.count_holds(&peers[..1], ms(300), &results).await
         };
         // The first writer outlasts the readers' limit, so both kinds form a crowd.
         let first = peers[1].client().rw_lock(NAME).unwrap().write().await.unwrap();
         let writes = async {
             let results = Arc::default();
-            writers.run(&peers[1..], ms(200), &results).await;
+            writers.run(&peers[1..], ms(900), &results).await;
             drop(first);
             writers.count_holds(&peers[1..], ms(400), &results).await
         };

@@ -8,7 +8,8 @@ use super::*;
 async fn crowd(scene: &Scene) -> (Peer, Guard) {
     let peers = peers(scene, 2).await;
     let holder = hold(&peers[0].client().lock(NAME).unwrap()).await;
-    SALE.run(&peers[1..], ms(300), &Arc::default()).await;
+    overload(&peers[1].client().lock(NAME).unwrap()).await;
+    SALE.run(&peers[1..], ms(10), &Arc::default()).await;
     sleep(ms(200)).await;
     assert_eq!(waiters(&peers[0]).await, 1);
     (peers[1].clone(), holder)

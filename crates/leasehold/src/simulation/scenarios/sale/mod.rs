@@ -77,6 +77,11 @@ struct Results {
 type SharedResults = Arc<Mutex<Results>>;
 
 impl Sale {
+    /// Returns the time in which enough calls give up to prove a heavy load, and the earlier calls leave the queue.
+    fn time_to_form_crowds(self) -> Duration {
+        self.limit * 3 + (SECOND * 800 / self.rate).min(SECOND)
+    }
+
     /// Starts calls for `duration`, on one peer after another. They add to `results` as they end.
     async fn run(self, peers: &[Peer], duration: Duration, results: &SharedResults) {
         let mut started = 0;
@@ -101,7 +106,7 @@ impl Sale {
 
     /// Runs `test` during the sale, once its crowds have formed.
     async fn during<T>(self, peers: &[Peer], results: &SharedResults, test: impl Future<Output = T>) -> T {
-        self.run(peers, self.limit * 3, results).await;
+        self.run(peers, self.time_to_form_crowds(), results).await;
         tokio::select! {
             biased;
             output = test => output,
@@ -179,6 +184,12 @@ async fn peers(scene: &Scene, count: usize) -> Vec<Peer> {
         peers.push(scene.peer(&format!("shop{index}"), scene.deployment.builder()).await);
     }
     peers
+}
+
+/// Makes the calls of `lock` a crowd. The lock must be held.
+async fn overload(lock: &crate::Lock) {
+    let limited = lock.max_wait(SALE.limit);
+    futures_util::future::join_all((0..700).map(|_| limited.acquire())).await;
 }
 
 /// Counts the commands that `peers` send from now on.

@@ -38,7 +38,7 @@ fn a_short_queue_in_which_many_give_up_has_all_its_waiters() {
 fn a_load_that_keeps_crossing_the_threshold_keeps_the_lock_busy() {
     Scene::run(Layout::Standalone, async |scene| {
         let peers = peers(&scene, 2).await;
-        let sale = Sale { limit: ms(200), hold_time: ms(48), ..SALE };
+        let sale = Sale { rate: 5_000, limit: ms(200), hold_time: ms(48), ..SALE };
         let results = Arc::default();
         for _ in 0..2 {
             let heavy = sale.count_holds(&peers, ms(600), &results).await;
@@ -65,12 +65,6 @@ fn a_crowd_that_leaves_does_not_delay_the_release_of_a_hold() {
         sleep(ms(15)).await;
         scene.assert_clean(&["job"]);
     });
-}
-
-/// Makes the calls of `lock` a crowd. The lock must be held.
-async fn overload(lock: &crate::Lock) {
-    let limited = lock.max_wait(SALE.limit);
-    futures_util::future::join_all((0..100).map(|_| limited.acquire())).await;
 }
 
 #[test]

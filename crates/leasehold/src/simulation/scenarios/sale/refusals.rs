@@ -11,7 +11,7 @@ fn calls_end_in_time_while_the_server_stalls_and_the_lock_recovers() {
             let job = hold(&peers[0].client().lock("job").unwrap()).await;
             let sale = Sale { primitive, ..SALE };
             let results = Arc::default();
-            sale.run(&peers, ms(400), &results).await;
+            sale.run(&peers, SALE.time_to_form_crowds(), &results).await;
             scene.world.network().machines[0].is_frozen = true;
             let commands = count_commands(&scene, &peers);
             sale.run(&peers, ms(3_000), &results).await;
@@ -45,6 +45,7 @@ fn one_reply_shows_that_all_of_a_clients_locks_are_busy() {
         let refuse = async |lock: &crate::Lock, limit| {
             assert_eq!(lock.max_wait(limit).acquire().await.unwrap_err().kind(), ErrorKind::Busy);
         };
+        overload(&wanted[0]).await;
         for lock in &wanted {
             futures_util::future::join_all((0..70).map(|_| refuse(lock, ms(30)))).await;
         }
@@ -65,7 +66,7 @@ fn a_crowd_takes_over_from_a_holder_that_has_crashed() {
         let peers = peers(&scene, 2).await;
         let _holder = hold(&peers[0].client().lock(NAME).unwrap().renewed(SECOND).unwrap()).await;
         let results = Arc::default();
-        SALE.run(&peers[1..], ms(400), &results).await;
+        SALE.run(&peers[1..], SALE.time_to_form_crowds(), &results).await;
         peers[0].process.kill();
         assert!(SALE.count_holds(&peers[1..], ms(1_200), &results).await >= 15);
         finish(&scene, &results).await;
@@ -76,7 +77,7 @@ fn a_crowd_takes_over_from_a_holder_that_has_crashed() {
 fn max_waiters_counts_the_calls_that_wait_in_the_client() {
     Scene::run(Layout::Standalone, async |scene| {
         let peers = peers(&scene, 2).await;
-        let sale = Sale { wait: Wait::MaxWaiters(10), limit: ms(500), ..SALE };
+        let sale = Sale { wait: Wait::MaxWaiters(10), rate: 2_000, limit: ms(500), ..SALE };
         let results = Arc::default();
         sale.run(&peers, SECOND, &results).await;
         results.lock().longest_call = Duration::ZERO;
@@ -118,7 +119,7 @@ fn max_waiters_stops_refusing_when_the_other_waiters_have_left() {
             peers[0].process.spawn(async move { drop(other.acquire().await) });
         }
         sleep(ms(100)).await;
-        futures_util::future::join_all((0..100).map(|_| lock.acquire())).await;
+        overload(&lock).await;
         sleep(ms(500)).await;
         let mut tenth = Box::pin(lock.acquire());
         timeout(ms(1_100), &mut tenth).await.unwrap_err();
@@ -132,9 +133,117 @@ fn a_call_reports_the_outage_that_its_delegate_has_met() {
     Scene::run(Layout::Standalone, async |mut scene| {
         let peers = peers(&scene, 1).await;
         let results = SharedResults::default();
-        SALE.run(&peers, ms(400), &results).await;
+        SALE.run(&peers, SALE.time_to_form_crowds(), &results).await;
         tokio::join!(biased; scene.deployment.restart(0, SECOND * 4, true), SALE.run(&peers, SECOND * 3, &results));
         let last = results.lock().errors.pop().unwrap();
         assert_eq!((last.kind(), last.may_have_changed_server()), (ErrorKind::Unavailable, false), "{last}");
+    });
+}
+
+/// Returns the lock of a client that has a crowd and gets replies for another lock, and another client's hold.
+async fn hot_lock(scene: &Scene, builder: crate::ClientBuilder) -> (crate::Lock, Guard) {
+    let held = peers(scene, 1).await[0].client().lock(NAME).unwrap();
+    let holder = hold(&held.fixed(SECOND * 600).unwrap()).await;
+    let peer = scene.peer("shop", builder).await;
+    let [lock, other] = [NAME, "other"].map(|name| peer.client().lock(name).unwrap());
+    peer.process.spawn(async move { while other.run(async |_| sleep(ms(20)).await).await.is_ok() {} });
+    overload(&lock).await;
+    (lock, holder)
+}
+
+#[test]
+fn a_crowd_reports_the_holders_remaining_lease() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let (lock, _holder) = hot_lock(&scene, scene.deployment.builder()).await;
+        let error = lock.max_wait(SECOND).acquire().await.unwrap_err();
+        let crate::Remaining::For(left) = error.busy().unwrap().remaining() else { panic!("{error:?}") };
+        assert_eq!(left.as_secs(), 598);
+    });
+}
+
+#[test]
+fn a_crowd_that_polls_finds_its_grant_before_it_reports_a_busy_lock() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let (lock, holder) = hot_lock(&scene, scene.deployment.builder().without_push()).await;
+        let lock = lock.max_wait(ms(300));
+        lock.acquire().await.unwrap_err();
+        release(holder).await;
+        release(lock.acquire().await.unwrap()).await;
+    });
+}
+
+#[test]
+fn a_client_warns_once_of_its_hot_locks() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let (lock, _holder) = hot_lock(&scene, scene.deployment.builder()).await;
+        overload(&lock.renewed(SECOND).unwrap()).await;
+        let trace = crate::simulation::world::Trace::current();
+        assert_eq!((trace.count("the lock is hot"), trace.count(NAME)), (1, 1));
+    });
+}
+
+/// Each change starts a recomputation, unless one is waiting.
+#[test]
+fn a_full_queue_means_that_a_hold_starts_after_the_refused_call() {
+    for (changes, bursts) in [(20, test_size::choose(30, 200, 200)), (600, test_size::choose(8, 40, 40))] {
+        Scene::run(Layout::Standalone, async |scene| {
+            let peers = peers(&scene, 3).await;
+            let mut rng = scene.world.rng();
+            let is_stale = Mutex::new(false);
+            let change = async |peer: &Peer, delay| {
+                sleep(delay).await;
+                *is_stale.lock() = true;
+                let lock = peer.client().lock(NAME).unwrap().max_waiters(1).unwrap();
+                if let Ok(_guard) = lock.acquire().await {
+                    *is_stale.lock() = false;
+                    sleep(ms(15)).await;
+                }
+            };
+            for burst in 0..bursts {
+                // The last changes come late, when the queue may have room again.
+                let spreads = (0..changes).map(|index| if index < 3 { 90 } else { 40 });
+                let calls = spreads.map(|spread| change(rng.choice(&peers).unwrap(), ms(rng.u64(..spread))));
+                futures_util::future::join_all(calls).await;
+                assert!(!*is_stale.lock(), "burst {burst} of {changes} changes");
+            }
+        });
+    }
+}
+
+#[test]
+fn max_waiters_never_refuses_a_call_that_it_has_admitted_to_a_crowd() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let peers = peers(&scene, 2).await;
+        let [other, lock] = [0, 1].map(|index| peers[index].client().lock(NAME).unwrap());
+        let lock = lock.max_waiters(3).unwrap();
+        let holder = hold(&other).await;
+        overload(&lock).await;
+        let calls = |lock, count| {
+            futures_util::future::try_join_all(
+                (0..count).map(move |_| crate::Lock::run(lock, async |_| sleep(ms(10)).await)),
+            )
+        };
+        let fill_the_queue = async {
+            sleep(ms(100)).await;
+            assert_eq!(waiters(&peers[0]).await, 1);
+            tokio::join!(biased; calls(&other, 5), async {
+                sleep(ms(100)).await;
+                release(holder).await;
+            })
+        };
+        tokio::join!(biased; calls(&lock, 3), fill_the_queue).0.unwrap();
+    });
+}
+
+#[test]
+fn a_crowd_with_max_waiters_keeps_no_delegate_without_a_call() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let peers = peers(&scene, 1).await;
+        let lock = peers[0].client().lock(NAME).unwrap().max_waiters(1).unwrap();
+        let _holder = hold(&lock).await;
+        overload(&lock).await;
+        lock.max_wait(SALE.limit).acquire().await.unwrap_err();
+        sleep(ms(2)).await;
+        assert_eq!(waiters(&peers[0]).await, 0);
     });
 }

@@ -257,3 +257,27 @@ fn a_caller_on_a_quorum_keeps_its_turn_while_the_release_is_on_its_way() {
         assert_pass_within(SECOND, observers).await;
     });
 }
+
+#[test]
+fn callers_pass_together_if_their_client_was_reconnecting_at_the_release() {
+    Rig::run(async |rig| {
+        let holder = rig.holder(LEASE).await;
+        let observers = observe(&rig, std::slice::from_ref(&rig.lock), 100).await;
+        rig.reset_push_connection();
+        release(holder).await;
+        assert_pass_within(SECOND, observers).await;
+    });
+}
+
+#[test]
+fn the_waiters_of_a_latch_pass_together_if_their_client_was_reconnecting_when_it_opened() {
+    Rig::run(async |rig| {
+        let [latch, awaited] = [&rig.other().await.1, &rig.client].map(|client| client.latch("a").unwrap());
+        latch.try_close(1).await.unwrap().unwrap();
+        let mut waits = Box::pin(try_join_all((0..100).map(|_| awaited.wait())));
+        timeout(SECOND, &mut waits).await.unwrap_err();
+        rig.reset_push_connection();
+        latch.count_down().await.unwrap();
+        timeout(SECOND, waits).await.unwrap().unwrap();
+    });
+}
