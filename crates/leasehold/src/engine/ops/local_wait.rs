@@ -166,7 +166,7 @@ async fn until_busy_at_limit(acquisition: &Acquisition<'_>, crowd: &Crowd) -> Bu
     loop {
         let news = crowd.news.notified();
         if let Some(busy) = busy_at(context, crowd, spec, started, limit_at) {
-            return Busy { queue_full: false, ..busy };
+            return Busy { queue_full: busy.queue_full && !crowd.state().is_admitted(), ..busy };
         }
         // If no reply comes, the call reports its delegate's error. The call itself has sent nothing.
         let error = crowd.state().error.clone();

@@ -71,7 +71,7 @@ pub(crate) struct CrowdState {
     limit: DelegateLimit,
     /// The server has queued a delegate for the current calls, so `max_waiters` can no longer refuse them.
     is_admitted: bool,
-    /// The server has refused a delegate, so no other is sent before this time.
+    /// The server has refused a delegate, so the crowd has only one before this time.
     paused_until: Moment,
     /// The length of the server's queue when a delegate last joined it, and that time.
     queue_length: u64,
@@ -135,6 +135,10 @@ impl CrowdState {
     /// Estimates how long the server's queue would be without delegates, if all clients had as many calls as this one.
     pub(crate) fn demand(&self) -> u64 {
         self.calls.len() as u64 * self.clients()
+    }
+
+    pub(crate) fn is_admitted(&self) -> bool {
+        self.is_admitted
     }
 
     pub(crate) fn weight(&self) -> Weight {
@@ -218,14 +222,16 @@ impl CrowdState {
     pub(crate) fn next_delegate_at(&self) -> Moment {
         // After the overload, each remaining call gets a delegate, so that it precedes the new calls.
         let limit = if self.pressure.is_high() { self.limit.get() } else { u64::MAX };
-        if self.delegates < limit.min(self.calls.len() as u64) { self.paused_until } else { Moment::NEVER }
+        let earliest = if self.delegates == 0 { Moment::default() } else { self.paused_until };
+        if self.delegates < limit.min(self.calls.len() as u64) { earliest } else { Moment::NEVER }
     }
 
     /// Counts a new delegate. Returns its options, and whether it is the only one.
     pub(crate) fn add_delegate(&mut self) -> (Arc<Spec>, bool) {
         self.delegates += 1;
         let mut spec = self.spec.clone();
-        if self.is_admitted && spec.max_waiters > 0 {
+        // Admitted calls must keep one delegate. Further ones only make the crowd faster, and may be refused.
+        if self.is_admitted && self.delegates == 1 && spec.max_waiters > 0 {
             Arc::make_mut(&mut spec).max_waiters = 0;
         }
         (spec, self.delegates == 1)
@@ -250,7 +256,7 @@ impl CrowdState {
         self.paused_until = paused_until;
         self.queue_length = self.spec.max_waiters.into();
         // The delegate's call may have been dropped, and a later one may have taken its place.
-        let busy = self.refusal_since(self.calls.oldest()?)?;
+        let busy = self.refusal_since(self.calls.oldest()?).filter(|_| !self.is_admitted)?;
         Some((self.calls.pop(now)?, busy))
     }
 

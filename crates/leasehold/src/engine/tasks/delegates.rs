@@ -177,7 +177,7 @@ async fn offer(context: &Context, crowd: &Crowd, spec: &Spec, owner: u64) -> Nex
     }
 }
 
-/// Pauses the crowd's delegates because the server's queue is full, and refuses the first call.
+/// Handles a full queue, which refuses the crowd's first call unless that has been admitted.
 fn refuse_call(context: &Context, crowd: &Crowd) -> Next {
     let now = context.now();
     let pause = ASKING_INTERVAL + context.rng.below(ASKING_INTERVAL / 2);

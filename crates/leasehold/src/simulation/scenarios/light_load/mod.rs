@@ -100,9 +100,9 @@ impl Results {
     }
 
     /// Chance decides which calls a contended lock serves, so this allows for three standard deviations.
-    fn is_markedly_worse_than(&self, plain: &Self) -> bool {
+    fn is_markedly_worse_than(&self, plain: &Self, tolerated_delay: Duration) -> bool {
         let is_less = self.served + 3 * plain.served.isqrt() < plain.served * 4 / 5;
-        let is_later = plain.served >= 20 && self.mean_wait > plain.mean_wait * 3 / 2 + ms(50);
+        let is_later = plain.served >= 20 && self.mean_wait > plain.mean_wait * 3 / 2 + tolerated_delay;
         is_less || is_later
     }
 }
@@ -113,7 +113,13 @@ impl Service {
     fn assert_like_plain_queue(&self, disturbance: Option<Disturbance>) -> Vec<Results> {
         let plain = overload_control::without(|| self.run(disturbance));
         let actual = self.run(disturbance);
-        let is_worse = actual.iter().zip(&plain).any(|(actual, plain)| actual.is_markedly_worse_than(plain));
+        // A grant to a client that polls delays all waiters by a random time.
+        let tolerated_delay =
+            if self.instances.iter().any(|instance| instance.polls) { SECOND } else { ms(50) };
+        let is_worse = actual
+            .iter()
+            .zip(&plain)
+            .any(|(actual, plain)| actual.is_markedly_worse_than(plain, tolerated_delay));
         assert!(!is_worse, "after {disturbance:?}: {actual:?} instead of {plain:?} for {self:?}");
         actual
     }

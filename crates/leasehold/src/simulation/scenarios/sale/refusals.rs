@@ -247,3 +247,22 @@ fn a_crowd_with_max_waiters_keeps_no_delegate_without_a_call() {
         assert_eq!(waiters(&peers[0]).await, 0);
     });
 }
+
+#[test]
+fn a_crowd_without_a_waiting_call_refuses_each_call_after_one_reply() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let peers = peers(&scene, 2).await;
+        let [other, lock] =
+            [0, 1].map(|index| peers[index].client().lock(NAME).unwrap().max_waiters(1).unwrap());
+        let _holder = hold(&other).await;
+        peers[0].process.spawn(async move { drop(other.acquire().await) });
+        sleep(ms(100)).await;
+        overload(&lock).await;
+        let commands = count_commands(&scene, &peers[1..]);
+        for limit in [SECOND, ms(1), SECOND] {
+            let error = timeout(ms(3), lock.max_wait(limit).acquire()).await.unwrap().unwrap_err();
+            assert!(error.busy().unwrap().is_queue_full(), "{error:?}");
+        }
+        assert_eq!(commands.load(Relaxed), 3);
+    });
+}
