@@ -100,7 +100,7 @@ impl Load {
         }
         if overloaded_at.is_some() {
             Level::Overloaded
-        } else if self.is_estimate_heavy(now) {
+        } else if proven_at.is_some() || self.is_estimate_heavy(started, now) {
             Level::Heavy
         } else {
             Level::Light
@@ -142,11 +142,13 @@ impl Load {
         self.own_peak = self.current.own;
     }
 
-    fn is_estimate_heavy(&self, now: Moment) -> bool {
+    fn is_estimate_heavy(&self, call_started: Moment, now: Moment) -> bool {
         let is_heavy =
             |counts: Counts| counts.estimated > LIGHT_CALLS && counts.own > self.own_peak * SHARE_OF_PEAK;
+        // A call that joins the crowd now stays about as long as this one has, and must not outlast the trust.
+        let next_call_ends = now + now.since(call_started);
         // The current period may have only just begun.
-        self.trust.is_some_and(|trust| now < trust.until)
+        self.trust.is_some_and(|trust| next_call_ends < trust.until)
             && (is_heavy(self.current) || is_heavy(self.previous))
     }
 }

@@ -156,7 +156,9 @@ impl Service {
     async fn disturb(&self, scene: &mut Scene, disturbance: Disturbance, first: &Peer, other: &Peer) {
         let rush = async |peer, duration| {
             self.start_calls(peer, Instance { rate: 1_500, ..self.instances[0] }, 0, duration);
-            sleep(duration).await;
+            // A rush lasts until its last calls have ended.
+            let limit = if let Wait::TimeLimit(limit) = self.wait { limit } else { Duration::ZERO };
+            sleep(duration + limit).await;
         };
         match disturbance {
             Disturbance::SlowHolder => {
