@@ -11,8 +11,8 @@ use uuid::Uuid;
 
 use super::shutdown::ShutdownHooks;
 use super::state::{
-    CleanupQueue, Crowds, Lateness, PendingRequests, ReleaseJob, SpawnedTasks, Table, UnservedCall,
-    WarningLimit, Watches,
+    CleanupQueue, Crowds, HoldEnding, Lateness, PendingReleases, ReleaseJob, ReleaseKind, SpawnedTasks,
+    Table, UnservedCall, WarningLimit, Watches,
 };
 use crate::backend::api::{Admit, Backend, BackendError, Priority};
 use crate::base::{Arrival, Background, Backoff, Clock, Keys, Moment, OwnerId, Rng};
@@ -35,7 +35,7 @@ pub(crate) struct Context {
     pub(crate) settings: Settings,
     pub(crate) clock: Clock,
     /// The background releases that have not been attempted yet. New requests for the same name wait for them.
-    pub(crate) releases: Arc<PendingRequests>,
+    pub(crate) releases: Arc<PendingReleases>,
     /// The tasks that `close` waits for.
     pub(crate) spawned: SpawnedTasks,
     /// Cancelled when `close` is called.
@@ -162,8 +162,8 @@ impl Context {
     }
 
     /// Waits for room in the server's window for a recheck or a cleanup, which precede new calls.
-    pub(super) async fn admit_under_way(&self, keys: &Keys) -> Result<(), BackendError> {
-        let priority = Priority::UnderWay;
+    pub(super) async fn admit_continuation(&self, keys: &Keys) -> Result<(), BackendError> {
+        let priority = Priority::Continuation;
         if self.backend.try_admit(keys, priority) {
             return Ok(());
         }
@@ -183,18 +183,13 @@ impl Context {
             return;
         }
         // Register the release before it is queued, so that the caller's next request waits for it and does not find
-        // the old hold. A job with `pending` is registered already. Requests do not wait for a withdrawal, which never
-        // ends a hold, or for a release that `not_before` delays on purpose until a lost quorum hold's deadline.
-        if job.pending.is_none() && job.not_before.is_none() && !job.is_withdrawal {
-            // A departure is the release of a call that never got a guard. It is marked because a new wait for the same
-            // primitive does not have to wait for it.
-            let pending = if job.is_departure {
-                self.releases.register_departure(&job.keys)
-            } else {
-                self.releases.register(&job.keys)
-            };
-            job.pending = Some(pending);
-        }
+        // the old hold.
+        job.pending = job.pending.or_else(|| match job.kind {
+            // A withdrawal never ends a hold, and the other is delayed on purpose.
+            ReleaseKind::Withdrawal | ReleaseKind::Hold { end: HoldEnding::LostMajority { .. }, .. } => None,
+            ReleaseKind::Departure { .. } => Some(self.releases.register_departure(&job.keys)),
+            ReleaseKind::Hold { .. } => Some(self.releases.register(&job.keys)),
+        });
         self.cleanup.push(job);
         // This runtime may be shutting down, and its hook may have run already. A new hook waits for this release.
         self.hooks.install();
@@ -206,7 +201,7 @@ impl Context {
         self.until_attempted(keys, self.releases.attempted(keys)).await;
     }
 
-    /// Waits until the releases behind a token from [`PendingRequests`] have been attempted, which means that they have
+    /// Waits until the releases behind a token from [`PendingReleases`] have been attempted, which means that they have
     /// ended or have failed twice. The wait ends after a command timeout plus two round trips, so that a stuck release
     /// does not block the caller.
     pub(super) async fn until_attempted(&self, keys: &Keys, attempted: Option<CancellationToken>) {

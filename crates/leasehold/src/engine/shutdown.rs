@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::runtime::{Handle, Id};
 use tokio_util::sync::CancellationToken;
 
-use super::state::{PendingRequests, Table};
+use super::state::{PendingReleases, Table};
 use crate::base::{Background, Clock};
 
 /// The longest time that releases delay the shutdown of one runtime, for all clients together.
@@ -32,7 +32,7 @@ pub(super) struct ShutdownHooks {
     /// The state of the client's owners, from which a hook learns whether any holds remain.
     table: Arc<Mutex<Table>>,
     /// The background releases that have not been attempted yet, which a hook waits for.
-    releases: Arc<PendingRequests>,
+    releases: Arc<PendingReleases>,
     /// The runtimes that have a hook, or need none.
     runtimes: Mutex<HashSet<Id>>,
     /// `false` for an in-memory client, whose holds end with the process anyway.
@@ -44,7 +44,7 @@ pub(super) struct ShutdownHooks {
 impl ShutdownHooks {
     pub(super) fn new(
         table: Arc<Mutex<Table>>,
-        releases: Arc<PendingRequests>,
+        releases: Arc<PendingReleases>,
         background: &Background,
     ) -> Self {
         Self {

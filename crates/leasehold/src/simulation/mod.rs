@@ -16,7 +16,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests report failures by panicking")]
 
 mod busy;
-mod crowd;
+mod contenders;
 mod engine;
 mod history;
 mod random;

@@ -25,9 +25,9 @@ pub(crate) enum Push {
     Expired(OwnerId),
     /// The lock is free, but its fencing counter is unusable. The waiter's next request returns the error.
     CounterBroken { lock: String, owner: OwnerId },
-    /// The lock was released before its minimum hold time ended. The next waiter, which belongs to this client,
-    /// can acquire it after `remaining`.
-    MinHoldPending { lock: String, remaining: Duration },
+    /// The server needs a recheck after `remaining` to hand the lock over. The lock is reserved for the rest of its
+    /// `min_hold`, or is left free for Redisson's waiters, or a grant to this client has expired.
+    RecheckAfter { lock: String, remaining: Duration },
     /// The waiters that only wait until the lock is free have passed, up to this ticket.
     Free { lock: String, passed: super::request::Ticket },
     /// Another client or the server changed the records of these locks, or of all locks if the list is empty.

@@ -51,7 +51,7 @@ pub(crate) struct Admit<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Priority {
     /// A recheck, a withdrawal, a cleanup, or a later step of work that has been admitted.
-    UnderWay,
+    Continuation,
     /// The first request of a call.
     New,
 }

@@ -10,8 +10,8 @@ use crate::lease::RunId;
 pub(crate) struct Capabilities {
     /// A hold that was reported lost may still be recorded on some servers, so the engine must release it.
     pub(crate) lost_holds_need_release: bool,
-    /// A failed attempt may leave tombstones for its owner, so the engine must use a new owner to wait.
-    pub(crate) failed_attempts_end_owner: bool,
+    /// The backend is a quorum, on which a failed attempt may leave tombstones for its owner.
+    pub(crate) is_quorum: bool,
     /// How long the replicas may take, if a hold counts only once they have it. The holder in a reply may then never
     /// get its guard.
     pub(crate) ack_timeout: Option<Duration>,

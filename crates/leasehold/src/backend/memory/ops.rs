@@ -200,7 +200,7 @@ pub(super) fn release(entry: &mut Entry, shared: &mut Shared, request: &Release<
         shared.hand_over(entry, keys, None);
     } else {
         entry.resting = Some(hold);
-        shared.push_to_waiters(entry, &Push::MinHoldPending { lock, remaining });
+        shared.push_to_waiters(entry, &Push::RecheckAfter { lock, remaining });
     }
     Ok(ReleaseReply::Released { broken_key: None, min_hold_remaining: remaining })
 }

@@ -296,7 +296,7 @@ impl Backend for Quorum {
     fn capabilities(&self) -> Capabilities {
         Capabilities {
             lost_holds_need_release: true,
-            failed_attempts_end_owner: true,
+            is_quorum: true,
             ack_timeout: None,
             spare_servers: self.state.members.len() - self.state.majority,
         }

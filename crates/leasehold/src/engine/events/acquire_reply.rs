@@ -13,7 +13,7 @@ use crate::backend::api::{
 };
 use crate::base::{Kind, Moment, OwnerId};
 use crate::engine::context::Context;
-use crate::engine::state::{Joined, Purpose, ReleaseJob, Spec, Stage, Table, Win};
+use crate::engine::state::{FullLease, Joined, Purpose, ReleaseJob, Spec, Stage, Table, Win};
 use crate::lease::{self, Anchor, GrantSource, GrantedLease, RunId};
 use crate::types::{Busy, Holder, Remaining};
 
@@ -116,7 +116,7 @@ impl AcquireCall {
         if let Some(lock) = table.waiters.get_mut(keys) {
             // If the client has reconnected or the lock has changed since the request was sent, the reply may describe
             // an earlier state or another server. It is then not used as a clock anchor.
-            is_stale = lock.missed_push_since(self.first_sent);
+            is_stale = lock.is_stale(self.first_sent);
             // An anchor is valid for one server process's clock, so none is stored if that process is unknown.
             if !is_stale && let Some((run_id, anchor)) = self.run_id.zip(self.anchor(&result)) {
                 lock.anchors.insert(run_id, anchor);
@@ -134,8 +134,11 @@ impl AcquireCall {
             if is_finished && matches!(result, Ok(Reply { body: AcquireReply::Held { .. }, .. })) {
                 // The owner left during the request, which has acquired the lock. The release that it queued on leaving
                 // normally frees the lock. This one is a safeguard: if that release has failed, the lock would stay
-                // taken for a whole lease. `true` asks for a tombstone.
-                context.queue_release(ReleaseJob::for_owner(keys, self.owner, true));
+                // taken for a whole lease.
+                context.queue_release(ReleaseJob {
+                    tombstone: true,
+                    ..ReleaseJob::for_unused_win(keys, self.owner)
+                });
             }
             return;
         };
@@ -213,7 +216,7 @@ impl AcquireCall {
             &AcquireReply::Held { token, remaining, unclaimed, number } => Some(Stage::Won(if unclaimed {
                 Win::Granted(GrantedLease { token, remaining, source: GrantSource::Reply { sent } })
             } else {
-                Win::Acquired { sent, token, remaining, number }
+                Win::Acquired(FullLease { sent, token, remaining, number })
             })),
             AcquireReply::Free { .. } => Some(Stage::Won(Win::Passed)),
             // Push messages use another connection. The message that lets this ticket pass can therefore arrive before

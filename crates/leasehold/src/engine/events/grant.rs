@@ -17,8 +17,8 @@ pub(crate) fn handle_reply_grants<T>(context: &Context, keys: &Keys, reply: &Rep
     if reply.more_to_grant {
         // One script call makes only a limited number of grants, and more waiters could be served. Releasing an unused
         // owner ID frees nothing, but makes the server continue the hand-over. That ID has sent no request, so it needs
-        // no tombstone (`false`).
-        context.queue_release(ReleaseJob::for_owner(keys, context.new_owner(), false));
+        // no tombstone.
+        context.queue_release(ReleaseJob::for_unused_win(keys, context.new_owner()));
     }
 }
 
@@ -68,8 +68,8 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
         table.begin_release(owner);
         drop(table);
         debug!(lock = grant.lock, owner = %grant.owner, "releasing a grant for a waiter that has left");
-        // `false` means no tombstone. If the owner needed one, the release with which it left has asked for it.
-        context.queue_release(ReleaseJob::for_owner(&keys, grant.owner, false));
+        // If the owner needed a tombstone, the release with which it left has asked for it.
+        context.queue_release(ReleaseJob::for_unused_win(&keys, grant.owner));
     }
 }
 

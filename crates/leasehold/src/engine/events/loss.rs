@@ -5,7 +5,7 @@ use tracing::{info, warn};
 use crate::backend::api::Found;
 use crate::base::{HoldState, LostReason, metrics};
 use crate::engine::context::Context;
-use crate::engine::state::{Record, ReleaseJob};
+use crate::engine::state::{HoldEnding, Record, ReleaseJob};
 use crate::types::Error;
 
 /// Marks a hold as lost, notifies its observers and queues its release. Does nothing if the hold has ended.
@@ -24,18 +24,15 @@ pub(crate) fn lose(context: &Context, record: &Record, reason: LostReason) {
     // Stops the renewals, and makes the client ignore messages about this owner until the release has ended.
     context.table().begin_release(record.owner.count);
     record.publish_end();
-    let mut job = ReleaseJob::for_hold(record);
     // Only a quorum sets `lost_holds_need_release`. Its release is delayed if the servers have reported the loss, which
     // they can do before the deadline. The delay can last almost a lease, so new requests do not wait for it, and
     // `pending` is dropped.
     let reported_by_server = matches!(reason, LostReason::Gone | LostReason::Taken);
-    if reported_by_server && context.backend.capabilities().lost_holds_need_release {
-        // A minority of servers may still have the hold. The holder may not have noticed the loss yet, so they
-        // should keep other clients out until its deadline.
-        job.not_before = Some(record.deadline());
+    let job = if reported_by_server && context.backend.capabilities().lost_holds_need_release {
+        ReleaseJob::for_hold(record, HoldEnding::LostMajority { deadline: record.deadline() })
     } else {
-        job.pending = Some(pending);
-    }
+        ReleaseJob { pending: Some(pending), ..ReleaseJob::for_hold(record, HoldEnding::Reported) }
+    };
     context.queue_release(job);
     // This comes last, because a tracing subscriber may panic.
     metrics::lost(&record.class, reason);

@@ -90,10 +90,7 @@ fn handle(context: &Context, push: Push) {
                 passing::handle(context, &keys, passed);
             }
         }
-        // The lock was released, but stays reserved for the rest of its `min_hold`, or is left free for Redisson's
-        // waiters. The server runs no script when `remaining` has passed, so a recheck must cause the hand-over.
-        // The server also sends this when a grant to this client has expired, because it then awaits a recheck.
-        Push::MinHoldPending { lock, remaining } => {
+        Push::RecheckAfter { lock, remaining } => {
             if let Some(keys) = Keys::from_key(&lock) {
                 timers::recheck_after_release(context, &keys, remaining);
             }

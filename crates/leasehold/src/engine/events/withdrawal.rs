@@ -9,7 +9,7 @@ use parking_lot::MutexGuard;
 
 use crate::base::{Moment, OwnerId};
 use crate::engine::context::Context;
-use crate::engine::state::{OwnerState, ReleaseJob, Stage, Table};
+use crate::engine::state::{OwnerState, ReleaseJob, ReleaseKind, Stage, Table};
 use crate::types::Busy;
 
 /// Withdraws a waiter whose time limit has passed, unless it has a result to handle.
@@ -26,7 +26,7 @@ pub(crate) fn begin(context: &Context, owner: OwnerId) {
     }
     // If a recheck is in flight, it could queue the owner again, so this records that a tombstone is needed.
     pending.begin_withdrawal();
-    let job = ReleaseJob::withdrawal(&pending.spec.keys, owner);
+    let job = ReleaseJob::new(&pending.spec.keys, owner, ReleaseKind::Withdrawal);
     table.set_stage(owner.count, Stage::Withdrawing);
     drop(table);
     context.queue_release(job);

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tracing::{debug, warn};
 
-use super::admission::Entry;
+use super::admission::CallAdmission;
 use super::retry::may_retry;
 use super::time_limit::TimeLimit;
 use crate::backend::api::{BackendError, BackendErrorKind};
@@ -15,8 +15,8 @@ use crate::base::{Kind, Moment, OwnerId, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::acquire_reply::AcquireCall;
 use crate::engine::state::{
-    Crowd, Hold, HolderKey, OwnerState, PendingAcquire, Purpose, Record, Spec, Stage, TRACKING_DELAY,
-    Unserved, UnservedCall, Weight, Win,
+    Crowd, FullLease, Hold, HolderKey, OwnerState, PendingAcquire, Purpose, Record, Spec, Stage,
+    TRACKING_DELAY, Unserved, UnservedCall, Weight, Win,
 };
 use crate::lease::{self, Schedule};
 use crate::types::{Busy, Error, ErrorKind, Phase};
@@ -39,6 +39,21 @@ pub(crate) enum Accepted {
     Unconfirmed,
 }
 
+#[derive(Clone, Copy)]
+pub(super) struct NewHold {
+    pub(super) token: u64,
+    pub(super) number: Option<u16>,
+    pub(super) deadline: Moment,
+    pub(super) next: NextRequest,
+}
+
+/// What the renewal task sends first for a new hold, and when.
+#[derive(Clone, Copy)]
+pub(super) enum NextRequest {
+    Renewal(Moment),
+    Claim(Moment),
+}
+
 /// Keeps a pending owner in the table. If this is dropped before the owner holds the lock, it removes the owner and
 /// queues a release for whatever the owner may have left on the server.
 #[allow(clippy::struct_excessive_bools, reason = "the flags are independent of each other")]
@@ -56,7 +71,7 @@ pub(crate) struct Acquisition<'a> {
     /// The same limit on the client's clock, to judge whether a reply is recent enough to report the lock as busy.
     pub(super) limit_at: Moment,
     /// Admits the call's requests to the server's window.
-    pub(super) entry: Entry<'a>,
+    pub(super) admission: CallAdmission<'a>,
     /// The lock was found taken, so the metrics count this acquisition as a waiter.
     is_blocked: bool,
     /// When the call began, for the elapsed time in errors and logs.
@@ -90,7 +105,7 @@ impl<'a> Acquisition<'a> {
             limit: TimeLimit::default(),
             limit_at: Moment::NEVER,
             is_blocked: false,
-            entry: Entry::new(context, spec, started),
+            admission: CallAdmission::new(context, spec, started),
             started,
             registered: false,
             changed_server: false,
@@ -116,7 +131,7 @@ impl<'a> Acquisition<'a> {
 
     /// Admits the requests of this acquisition before those of new calls.
     pub(crate) fn precede_new_calls(&mut self) {
-        self.entry.note_admitted();
+        self.admission.note_admitted();
     }
 
     /// Sets the time limit. Callers do this directly after `new`, so that `limit` and `limit_at` start together.
@@ -279,7 +294,7 @@ impl<'a> Acquisition<'a> {
     /// Sends one acquire request. Its result is reflected in [`stage`](Self::stage). With `Purpose::Try`, a busy lock
     /// is only reported. With the other purposes, the owner joins the queue.
     pub(crate) async fn send(&mut self, purpose: Purpose) {
-        let ready = self.entry.until_connected().await;
+        let ready = self.admission.until_connected().await;
         self.send_if_ready(purpose, ready).await;
     }
 
@@ -288,7 +303,7 @@ impl<'a> Acquisition<'a> {
     pub(super) async fn send_if_ready(&mut self, purpose: Purpose, mut ready: Result<(), BackendError>) {
         let Self { context, owner, .. } = *self;
         // Admission comes before the request is recorded, so the wait uses up no lease and needs no cleanup.
-        if ready.is_ok() && !self.entry.try_admit() {
+        if ready.is_ok() && !self.admission.try_admit() {
             let Some(admitted) = Box::pin(self.wait_for_room()).await else { return };
             ready = admitted;
         }
@@ -315,7 +330,7 @@ impl<'a> Acquisition<'a> {
         tokio::select! {
             biased;
             () = needs_no_request => None,
-            admitted = self.entry.wait_for_room() => Some(admitted),
+            admitted = self.admission.wait_for_room() => Some(admitted),
         }
     }
 
@@ -363,16 +378,10 @@ impl<'a> Acquisition<'a> {
         self.with_pending(|pending| pending.error.as_deref().cloned()).ok()?
     }
 
-    /// Starts the hold for a lease that was requested at `sent`, unless less than half of the lease is left. A hold is
-    /// renewed after a third of its lease, so it needs that long and time for the reply. `token`, the `remaining` lease
-    /// and the `number` of a numbered permit come from the server's reply.
-    pub(crate) fn accept(
-        &mut self,
-        sent: Moment,
-        token: u64,
-        remaining: Duration,
-        number: Option<u16>,
-    ) -> Result<Accepted, Error> {
+    /// Starts the hold, unless less than half of the lease is left. A hold is renewed after a third of its lease, so it
+    /// needs that long and time for the reply.
+    pub(crate) fn accept(&mut self, lease: FullLease) -> Result<Accepted, Error> {
+        let FullLease { sent, token, remaining, number } = lease;
         let context = self.context;
         let spec = self.spec;
         let now = self.context.now();
@@ -392,20 +401,14 @@ impl<'a> Acquisition<'a> {
         let will_be_tracked =
             context.backend.status(&spec.keys).tracks_changes && context.table().tracked.has_room();
         let delay = if will_be_tracked { TRACKING_DELAY.min(spec.lease / 3) } else { spec.lease / 3 };
-        // The hold already has its full lease, so it is not unclaimed (`false`).
-        self.start_hold(token, number, sent + delay, deadline, false).map(Accepted::Held)
+        let next = NextRequest::Renewal(sent + delay);
+        self.start_hold(NewHold { token, number, deadline, next }).map(Accepted::Held)
     }
 
-    /// Makes the owner a holder. `unclaimed` means that it has only a grant, so the renewal task sends a claim at
-    /// `first_renewal` instead of a renewal.
-    pub(crate) fn start_hold(
-        &mut self,
-        token: u64,
-        number: Option<u16>,
-        first_renewal: Moment,
-        deadline: Moment,
-        unclaimed: bool,
-    ) -> Result<Arc<Record>, Error> {
+    /// Makes the owner a holder.
+    pub(super) fn start_hold(&mut self, hold: NewHold) -> Result<Arc<Record>, Error> {
+        let NewHold { token, number, deadline, next } = hold;
+        let (NextRequest::Renewal(first_renewal) | NextRequest::Claim(first_renewal)) = next;
         let context = self.context;
         let spec = self.spec;
         let now = self.context.now();
@@ -431,7 +434,7 @@ impl<'a> Acquisition<'a> {
         let wake_renewal = table.insert_hold(Hold {
             record: record.clone(),
             schedule: Schedule::new(spec.lease_kind, spec.lease, first_renewal, deadline),
-            unclaimed: unclaimed.then(|| spec.clone()),
+            unclaimed: matches!(next, NextRequest::Claim(_)).then(|| spec.clone()),
             // The renewal task sets this when it starts tracking the hold.
             tracked: false,
             // Identifies the current task, so that `mark_blocked` can warn if it waits for its own lock.

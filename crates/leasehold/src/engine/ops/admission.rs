@@ -24,7 +24,7 @@ tokio::task_local! {
 pub(crate) enum Enclosing {
     /// No request of the enclosing call has been admitted.
     New,
-    UnderWay,
+    Admitted,
     /// One call is waiting with the priority of the enclosing work. Only one may at a time, or work that makes thousands
     /// of concurrent calls would starve the client's other calls.
     Lent,
@@ -41,7 +41,7 @@ pub(crate) fn as_one_call<T>(steps: BoxFuture<'_, T>) -> impl Future<Output = T>
 ///
 /// It takes a reference, because each wrapper around the work counts towards the recursion limit of the user's crate.
 pub(crate) fn as_work<F: Future>(work: Pin<&mut F>) -> TaskLocalFuture<Cell<Enclosing>, Pin<&mut F>> {
-    ENCLOSING.scope(Cell::new(Enclosing::UnderWay), work)
+    ENCLOSING.scope(Cell::new(Enclosing::Admitted), work)
 }
 
 /// Returns `true` inside [`as_one_call`] if no step has sent a request.
@@ -59,7 +59,7 @@ fn advance(from: Enclosing, to: Enclosing) -> bool {
 }
 
 /// Admits the requests of one call.
-pub(super) struct Entry<'a> {
+pub(super) struct CallAdmission<'a> {
     context: &'a Context,
     spec: &'a Spec,
     /// A call that has to wait again after an outage keeps its position.
@@ -71,7 +71,7 @@ pub(super) struct Entry<'a> {
     gives_up_at: Moment,
 }
 
-impl<'a> Entry<'a> {
+impl<'a> CallAdmission<'a> {
     pub(super) fn new(context: &'a Context, spec: &'a Spec, now: Moment) -> Self {
         let arrival = Arrival::at(now);
         Self { context, spec, arrival, has_waited: false, is_admitted: false, gives_up_at: Moment::NEVER }
@@ -98,8 +98,8 @@ impl<'a> Entry<'a> {
 
     /// Returns `true` if the window has room, in which case the caller must send its request at once.
     pub(super) fn try_admit(&mut self) -> bool {
-        let is_under_way = self.is_admitted || enclosing() == Some(Enclosing::UnderWay);
-        let priority = if is_under_way { Priority::UnderWay } else { Priority::New };
+        let is_continuation = self.is_admitted || enclosing() == Some(Enclosing::Admitted);
+        let priority = if is_continuation { Priority::Continuation } else { Priority::New };
         let has_room = self.context.backend.try_admit(&self.spec.keys, priority);
         if has_room {
             self.note_admitted();
@@ -117,8 +117,9 @@ impl<'a> Entry<'a> {
     pub(super) async fn wait_for_room(&mut self) -> Result<(), BackendError> {
         let Self { context, spec, arrival, .. } = *self;
         self.has_waited = true;
-        let loan = (!self.is_admitted && advance(Enclosing::UnderWay, Enclosing::Lent)).then(|| Loan);
-        let priority = if self.is_admitted || loan.is_some() { Priority::UnderWay } else { Priority::New };
+        let loan = (!self.is_admitted && advance(Enclosing::Admitted, Enclosing::Lent)).then(|| Loan);
+        let priority =
+            if self.is_admitted || loan.is_some() { Priority::Continuation } else { Priority::New };
         let may_give_up = !self.is_admitted && self.gives_up_at != Moment::NEVER;
         tokio::select! {
             biased;
@@ -144,11 +145,11 @@ impl<'a> Entry<'a> {
 
     pub(super) fn note_admitted(&mut self) {
         self.is_admitted = true;
-        advance(Enclosing::New, Enclosing::UnderWay);
+        advance(Enclosing::New, Enclosing::Admitted);
     }
 }
 
-impl Drop for Entry<'_> {
+impl Drop for CallAdmission<'_> {
     fn drop(&mut self) {
         if self.has_waited && !self.is_admitted {
             metrics::call_unsent(&self.spec.class);
@@ -161,6 +162,6 @@ struct Loan;
 
 impl Drop for Loan {
     fn drop(&mut self) {
-        advance(Enclosing::Lent, Enclosing::UnderWay);
+        advance(Enclosing::Lent, Enclosing::Admitted);
     }
 }

@@ -99,7 +99,7 @@ impl Acquisition<'_> {
         // Keeping the owner lets the try find a grant that the client has missed. A new owner is needed on a quorum,
         // where a failed attempt may leave tombstones. It is also needed if an earlier request may still arrive,
         // because that request could queue the owner again.
-        let needs_new_owner = self.context.backend.capabilities().failed_attempts_end_owner
+        let needs_new_owner = self.context.backend.capabilities().is_quorum
             || self.with_pending(|pending| pending.needs_tombstone())?;
         if needs_new_owner {
             // Releases the current owner and continues as a new one.
@@ -113,7 +113,7 @@ impl Acquisition<'_> {
     /// Returns the error for a call whose time has run out before the server replied.
     pub(super) fn no_reply_error(&self) -> Error {
         let server = self.context.backend.address_of(&self.spec.keys);
-        if !self.entry.is_admitted() {
+        if !self.admission.is_admitted() {
             return self.error(BackendError::overloaded(&server));
         }
         let message = format!("{server} did not reply before the time limit");

@@ -2,27 +2,28 @@
 
 use tracing::debug;
 
-use super::acquisition::{Accepted, Acquisition};
+use super::acquisition::{Accepted, Acquisition, NewHold, NextRequest};
 use crate::backend::api::{Backend, BackendError, BackendErrorKind, Ownership};
 use crate::base::{Kind, Moment};
-use crate::engine::state::{Spec, Win};
+use crate::engine::state::{FullLease, Spec, Win};
 use crate::lease::{self, EarlyStart, GrantedLease};
 use crate::types::{Error, Phase};
 
 /// Starts the hold for an owner that the server has made the holder.
 pub(super) async fn accept_win(acquisition: &mut Acquisition<'_>, win: Win) -> Result<Accepted, Error> {
     match win {
-        // The reply gave a full lease, which needs no claim.
-        Win::Acquired { sent, token, remaining, number } => {
-            acquisition.accept(sent, token, remaining, number)
-        }
+        Win::Acquired(lease) => acquisition.accept(lease),
         // Only a caller that asks for no hold, such as a waiter at a latch, can get this result.
         Win::Passed => Err(acquisition.error(BackendError::unexpected_reply("acquire"))),
         Win::Granted(grant) => match early_start(acquisition, &grant) {
             Some(EarlyStart { deadline, claim_at }) => {
-                // An exclusive lock has no permit number (`None`). The hold is unclaimed (`true`), so the renewal task
-                // sends the claim at `claim_at`.
-                acquisition.start_hold(grant.token, None, claim_at, deadline, true).map(Accepted::Held)
+                let hold = NewHold {
+                    token: grant.token,
+                    number: None,
+                    deadline,
+                    next: NextRequest::Claim(claim_at),
+                };
+                acquisition.start_hold(hold).map(Accepted::Held)
             }
             None => claim(acquisition, grant.expires()).await,
         },
@@ -74,7 +75,7 @@ async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Acc
         let error = match result.map(|reply| reply.body) {
             Ok(Ownership::Held { token, remaining, number }) => {
                 // Starts the hold, unless less than half of the lease is left.
-                return acquisition.accept(sent, token, remaining, number);
+                return acquisition.accept(FullLease { sent, token, remaining, number });
             }
             Ok(Ownership::NotHeld(found)) => {
                 debug!(lock = spec.keys.name(), %owner, ?found, "the grant ended before it was claimed");

@@ -15,7 +15,7 @@ use crate::backend::api::{Adopt, Ownership, TOMBSTONE_TTL};
 use crate::base::Kind;
 use crate::engine::context::Context;
 use crate::engine::events::loss;
-use crate::engine::state::{PendingAcquire, Purpose, Record, Spec};
+use crate::engine::state::{FullLease, PendingAcquire, Purpose, Record, Spec};
 use crate::types::{Error, HandOff, Phase};
 
 /// Ends the hold in this client, but leaves it on the server for another client to adopt. Sends no request.
@@ -91,8 +91,8 @@ pub(crate) async fn adopt(
         let may_hold = acquisition.with_pending(|pending| pending.needs_tombstone())?;
         match result.map(|reply| reply.body) {
             Ok(Ownership::Held { token, remaining, .. }) => {
-                // Starts the hold, unless less than half of the lease is left. An exclusive lock has no permit number.
-                match acquisition.accept(sent, token, remaining, None)? {
+                // Starts the hold, unless less than half of the lease is left.
+                match acquisition.accept(FullLease { sent, token, remaining, number: None })? {
                     Accepted::Held(record) => return Ok(record),
                     // A new request gives a later deadline.
                     _ if may_retry(stale_replies) => stale_replies += 1,

@@ -17,7 +17,7 @@ use crate::types::Error;
 pub(super) async fn ready(acquisition: &mut Acquisition<'_>) -> Result<(), BackendError> {
     let Acquisition { context, spec, .. } = *acquisition;
     let releases = if acquisition.is_first_request() { conflicting_releases(context, spec) } else { None };
-    acquisition.entry.until_connected().await?;
+    acquisition.admission.until_connected().await?;
     context.until_attempted(&spec.keys, releases).await;
     Ok(())
 }
@@ -31,7 +31,7 @@ pub(super) async fn send_unsubscribed(
     let Acquisition { context, spec, .. } = *acquisition;
     // On a quorum, a try acquires a free lock in one round trip, and a request to wait needs two. A try would not use
     // the owner's position in the queue, so it is only for an owner without a ticket.
-    let is_quorum = context.backend.capabilities().failed_attempts_end_owner;
+    let is_quorum = context.backend.capabilities().is_quorum;
     if is_quorum && spec.share.is_hold() && acquisition.with_pending(|pending| pending.ticket.is_none())? {
         if acquisition.with_pending(|pending| pending.needs_tombstone())? {
             // The quorum is still undoing this owner's failed attempt, which leaves tombstones. A retry by the same

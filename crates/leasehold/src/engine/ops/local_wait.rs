@@ -1,4 +1,4 @@
-//! Waits in the client for an overloaded lock, until a delegate has won it.
+//! Waits in the client for a hot lock, until a delegate has won it.
 //!
 //! The call sends no request of its own, so giving up costs the server nothing.
 
@@ -14,7 +14,7 @@ use super::time_limit::TimeLimit;
 use crate::backend::api::Delivery;
 use crate::base::{Arrival, Moment};
 use crate::engine::context::Context;
-use crate::engine::state::{Crowd, Message, Room, Sighting, Spec, UnservedCall, Win};
+use crate::engine::state::{Crowd, FullLease, Message, Room, Sighting, Spec, UnservedCall, Win};
 use crate::lease::{GrantSource, GrantedLease};
 use crate::types::{Busy, Error, Phase, Remaining};
 
@@ -93,9 +93,6 @@ impl<'a> Place<'a> {
             let news = crowd.news.notified();
             let is_full = {
                 let mut state = crowd.state();
-                if state.has_ended {
-                    return Ok(None);
-                }
                 match state.room(started, context.now()) {
                     Room::Available => {
                         let (sender, message) = oneshot::channel();
@@ -107,6 +104,7 @@ impl<'a> Place<'a> {
                         }
                         return Ok(Some(Self { context, crowd, spec, arrival, limit, message }));
                     }
+                    Room::CrowdEnded => return Ok(None),
                     Room::Refused(busy) => return Err(busy),
                     Room::Full => true,
                     Room::Unknown => false,
@@ -131,7 +129,7 @@ impl Drop for Place<'_> {
         let unserved = limit.unserved(state.demand());
         let weight = state.weight();
         let sender = state.remove_call(arrival, unserved, context.now());
-        let was_last = state.calls.is_empty();
+        let was_last = state.is_empty();
         // Dropping the sender can wake a task, so the crowd is unlocked first.
         drop(state);
         if sender.is_some() {
@@ -150,7 +148,7 @@ async fn report_holder(crowd: &Crowd, progress: Option<&mut Progress<'_>>) {
     if let Some(progress) = progress {
         let sighting = loop {
             let news = crowd.news.notified();
-            if let Some(sighting) = crowd.state().sighting.clone() {
+            if let Some(sighting) = crowd.state().status().sighting.clone() {
                 break sighting;
             }
             news.await;
@@ -169,7 +167,7 @@ async fn until_busy_at_limit(acquisition: &Acquisition<'_>, crowd: &Crowd) -> Bu
             return Busy { queue_full: busy.queue_full && !crowd.state().is_admitted(), ..busy };
         }
         // If no reply comes, the call reports its delegate's error. The call itself has sent nothing.
-        let error = crowd.state().error.clone();
+        let error = crowd.state().status().error.clone();
         if let Some(mut error) = error {
             error.may_have_run = false;
             let _ = acquisition.with_pending(|pending| pending.error = Some(error));
@@ -184,7 +182,7 @@ fn busy_at(context: &Context, crowd: &Crowd, spec: &Spec, started: Moment, at: M
     let is_recent = |sent: Moment| sent + MAX_AGE_OF_BUSY >= at;
     let (Sighting { busy, at: seen_at }, blocked_until) = {
         let state = crowd.state();
-        (state.sighting.clone()?, state.blocked_until)
+        (state.status().sighting.clone()?, state.status().blocked_until)
     };
     if is_recent(seen_at) && seen_at >= started {
         return Some(busy);
@@ -196,7 +194,7 @@ fn busy_at(context: &Context, crowd: &Crowd, spec: &Spec, started: Moment, at: M
     let status = context.backend.status(&spec.keys);
     let may_have_missed_grant = || {
         status.delivery != Delivery::Push
-            || context.table().waiters.get(&spec.keys).is_some_and(|lock| lock.missed_push_since(seen_at))
+            || context.table().waiters.get(&spec.keys).is_some_and(|lock| lock.is_stale(seen_at))
     };
     let is_blocked = now < blocked_until && is_recent(status.answered_at) && !may_have_missed_grant();
     let remaining = Remaining::For(lease.saturating_sub(now.since(seen_at)));
@@ -206,11 +204,11 @@ fn busy_at(context: &Context, crowd: &Crowd, spec: &Spec, started: Moment, at: M
 /// Returns `busy`, or an error if the required replicas are missing. A recent probe serves the whole crowd.
 async fn confirm_busy(acquisition: &mut Acquisition<'_>, crowd: &Crowd, busy: Busy) -> Result<Busy, Error> {
     let is_confirmed =
-        crowd.state().acknowledged_at.is_some_and(|at| at + MAX_AGE_OF_BUSY >= acquisition.limit_at);
+        crowd.state().status().acknowledged_at.is_some_and(|at| at + MAX_AGE_OF_BUSY >= acquisition.limit_at);
     if !is_confirmed && acquisition.needs_confirmation() {
         let sent = acquisition.context.now();
         Box::pin(acquisition.probe_replicas()).await?;
-        crowd.state().acknowledged_at = Some(sent);
+        crowd.state().note_acknowledged_probe(sent);
     }
     Ok(busy)
 }
@@ -227,7 +225,7 @@ fn refuse(acquisition: &Acquisition<'_>, crowd: &Crowd, busy: Busy) -> Result<Er
 /// Makes a hold that has another call's label look like a grant, so that a claim stores the right label.
 fn to_be_claimed(win: Win) -> Win {
     match win {
-        Win::Acquired { sent, token, remaining, .. } => {
+        Win::Acquired(FullLease { sent, token, remaining, .. }) => {
             Win::Granted(GrantedLease { token, remaining, source: GrantSource::Reply { sent } })
         }
         win => win,

@@ -19,7 +19,7 @@ use crate::backend::api::{AcquireAll, AcquireAllReply};
 use crate::base::Moment;
 use crate::engine::context::Context;
 use crate::engine::events::acquire_reply::foreign_data_error;
-use crate::engine::state::{Purpose, Record, Spec};
+use crate::engine::state::{FullLease, Purpose, Record, Spec};
 use crate::types::{Error, ErrorKind};
 
 /// Acquires all locks if all are free, and otherwise reports the first busy one. All get the lease of the first.
@@ -39,11 +39,11 @@ pub(crate) async fn try_acquire_all(
         // Waits for this client's background releases of the lock, which would otherwise make it look busy.
         context.earlier_releases(&spec.keys).await;
     }
-    all[0].entry.limit_to_attempts();
+    all[0].admission.limit_to_attempts();
     let mut retry = 0;
     loop {
         // This waits for a connection and for room in its window, so the retry below needs no backoff.
-        match all[0].entry.admit_when_connected().await {
+        match all[0].admission.admit_when_connected().await {
             Ok(()) => {}
             Err(error) if error.is_temporary() && may_retry(retry) => {
                 retry += 1;
@@ -139,8 +139,8 @@ fn accept_all(
 ) -> Result<Result<Vec<Arc<Record>>, Error>, Error> {
     let mut started = UnguardedHolds { context, records: Vec::new() };
     for ((acquisition, sent), (token, remaining)) in acquisitions.iter_mut().zip(sent).zip(leases) {
-        // Starts the hold, unless less than half of the lease is left. These locks have no permit number.
-        match acquisition.accept(sent, token, remaining, None)? {
+        // Starts the hold, unless less than half of the lease is left.
+        match acquisition.accept(FullLease { sent, token, remaining, number: None })? {
             Accepted::Held(record) => started.records.push(record),
             _ => return Ok(Err(acquisition.too_late_error())),
         }

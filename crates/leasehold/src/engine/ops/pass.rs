@@ -32,7 +32,7 @@ pub(crate) async fn pass(
     let mut acquisition = Acquisition::new(context, spec)?;
     acquisition.limit_to(patience.time_limit());
     if patience == Patience::NoWait {
-        acquisition.entry.limit_to_attempts();
+        acquisition.admission.limit_to_attempts();
     }
     // Registers the owner before its first request, because a push message can arrive before the reply.
     acquisition.become_waiter();
@@ -140,14 +140,14 @@ async fn finish(acquisition: &Acquisition<'_>, win: Win) -> Result<Acquired<()>,
     let needs_tombstone = acquisition.with_pending(|pending| pending.needs_tombstone())?;
     // `is_hold` means that the server has stored a hold for this owner, which is the exception described above.
     if spec.keys.kind() == Kind::Lock && win.is_hold() {
-        let job = ReleaseJob::for_owner(&spec.keys, owner, needs_tombstone);
+        let job = ReleaseJob { tombstone: needs_tombstone, ..ReleaseJob::for_unused_win(&spec.keys, owner) };
         if Box::pin(async move { send_release(context, &job).await }).await.is_err() {
             // The caller has passed even though the release has failed. Dropping the acquisition queues another
             // release.
             return Ok(Acquired::Held(()));
         }
-    } else if spec.keys.kind() == Kind::Lock && context.backend.capabilities().failed_attempts_end_owner {
-        // Only a quorum sets that flag. It remembers each owner, and may have queued it on several servers. Returning
+    } else if spec.keys.kind() == Kind::Lock && context.backend.capabilities().is_quorum {
+        // A quorum remembers each owner, and may have queued it on several servers. Returning
         // here leaves the owner registered, so that dropping the acquisition releases it.
         return Ok(Acquired::Held(()));
     }

@@ -9,7 +9,9 @@ use crate::backend::api::{BackendError, ReleaseReply, Reply};
 use crate::base::{Class, HoldState, Keys, Kind, LostReason, Moment, Outcome, OwnerId, metrics, panic};
 use crate::engine::context::Context;
 use crate::engine::events::{grant, loss, timers, withdrawal, work};
-use crate::engine::state::{IfAbandoned, Record, ReleaseJob, Unserved, UnservedCall, Weight};
+use crate::engine::state::{
+    HoldEnding, IfAbandoned, Record, ReleaseJob, ReleaseKind, Unserved, UnservedCall, Weight,
+};
 use crate::types::{Error, Phase};
 
 /// Releases a hold whose last guard is gone. If the release fails or the future is dropped, the cleanup task takes
@@ -27,7 +29,7 @@ pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcom
     };
     // Set before the first await, because the future may be dropped after the request has left.
     guard.progress = Progress::Sent;
-    let job = &ReleaseJob::for_hold(record);
+    let job = &ReleaseJob::for_hold(record, HoldEnding::Reported);
     let request = |attempt| async move { Ok(outcome(&send_release(context, job).await?, attempt > 0)) };
     let outcome = match retry(context, &record.keys, request).await {
         Ok(outcome) => outcome,
@@ -103,13 +105,15 @@ fn apply_reply(
     sent: Moment,
 ) -> ReleaseReply {
     let ReleaseJob { ref keys, owner, .. } = *job;
-    if let Some(lock) = context.table().waiters.get_mut(keys).filter(|_| !job.is_withdrawal) {
+    if let Some(lock) = context.table().waiters.get_mut(keys).filter(|_| !job.is_withdrawal()) {
         // The reply to a request that was sent before `released_at` may still report a grant for this owner. The client
         // then knows that the grant needs no second release. A withdrawal does not set the time, because it leaves a
         // grant valid.
         lock.released_at = context.now();
     }
-    if let (Some(waiter), ReleaseReply::Released { .. }) = (&job.waiter, &reply.body) {
+    if let ReleaseKind::Departure { waiter: Some(waiter), .. } = &job.kind
+        && matches!(reply.body, ReleaseReply::Released { .. })
+    {
         // The call was dropped just as it got a grant. If most calls are, even a short queue starts no holds.
         context.note_unserved(UnservedCall {
             spec: waiter,
@@ -135,7 +139,7 @@ fn apply_reply(
             recheck_for_missed_grants(context, keys);
         }
     }
-    if job.is_withdrawal {
+    if job.is_withdrawal() {
         // Stores what blocked the waiter when it withdrew, so that its call can report the lock as busy.
         withdrawal::note_blocker(context, owner, reply.blocker.as_deref(), sent);
     }
@@ -213,12 +217,13 @@ impl Drop for ReleaseGuard<'_> {
             // The client forgets the owner, which it has kept only to ignore messages about it.
             context.table().end_release(record.owner.count);
         } else {
-            // With `report_loss`, the cleanup task reports a loss if it finds the hold missing before the deadline.
-            // That is right only if no release has been sent, which could itself have removed the hold. The class
-            // labels the metric.
-            let report_loss =
-                (self.progress == Progress::NotSent).then(|| (record.class.clone(), record.deadline()));
-            context.queue_release(ReleaseJob { report_loss, ..ReleaseJob::for_hold(record) });
+            // A release that has been sent could itself have removed the hold, so a missing hold then proves no loss.
+            let end = if self.progress == Progress::NotSent {
+                HoldEnding::Dropped { class: record.class.clone(), deadline: record.deadline() }
+            } else {
+                HoldEnding::Reported
+            };
+            context.queue_release(ReleaseJob::for_hold(record, end));
         }
         // This comes after `queue_release`. Otherwise the count could reach zero in between, and `close` would stop the
         // cleanup task before it has the job.

@@ -5,7 +5,7 @@
 
 use tracing::debug;
 
-use super::admission::Entry;
+use super::admission::CallAdmission;
 use super::retry::{may_retry, send_with_retries};
 use crate::backend::api::{BackendError, SlotOp, SlotRecords, SlotReply, SlotRequest};
 use crate::base::{Keys, Kind};
@@ -34,11 +34,11 @@ pub(crate) async fn slot_request(
 pub(crate) async fn admit_slot_check(context: &Context, spec: &Spec) -> Result<(), Error> {
     context.ensure_not_forked()?;
     let started = context.now();
-    let mut entry = Entry::new(context, spec, started);
-    entry.limit_to_attempts();
+    let mut admission = CallAdmission::new(context, spec, started);
+    admission.limit_to_attempts();
     let mut attempt = 0;
     loop {
-        match entry.admit_when_connected().await {
+        match admission.admit_when_connected().await {
             Err(error) if error.is_temporary() && may_retry(attempt) => attempt += 1,
             result => {
                 return result

@@ -26,7 +26,7 @@ pub(crate) async fn try_acquire(
     let mut acquisition = Acquisition::new(context, spec)?;
     acquisition.limit_to(within);
     if within.is_none() {
-        acquisition.entry.limit_to_attempts();
+        acquisition.admission.limit_to_attempts();
     }
     let limit = acquisition.limit;
     let call = async {

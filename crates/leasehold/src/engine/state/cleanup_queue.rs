@@ -5,91 +5,87 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
 
-use super::pending_requests::PendingRequest;
+use super::pending_releases::PendingRelease;
 use super::record::Record;
 use super::spec::Spec;
 use crate::backend::api::{Release, TOMBSTONE_TTL, Target};
 use crate::base::{Class, Keys, LostReason, Moment, OwnerId};
 
 /// The release of a hold or of a queue entry.
-#[allow(clippy::struct_excessive_bools, reason = "the flags are independent of each other")]
 pub(crate) struct ReleaseJob {
     pub(crate) keys: Keys,
     pub(crate) owner: OwnerId,
     /// The release leaves a tombstone, because a request of this owner may still arrive.
     pub(crate) tombstone: bool,
-    /// Only a queue entry is removed, and a grant is reported instead of released. It is attempted once, because a
-    /// release follows if it fails.
-    pub(crate) is_withdrawal: bool,
-    /// The owner never got a guard, so it usually has only a queue entry. A new wait can then often be sent without
-    /// waiting for this release.
-    pub(crate) is_departure: bool,
-    /// The owner is not known to have a hold or a grant, so no other waiter is delayed if the job waits for the window.
-    pub(crate) waits_for_room: bool,
-    /// The options of a call that has left the queue. If the release finds a grant, that grant was wasted.
-    pub(crate) waiter: Option<Arc<Spec>>,
-    /// The server keeps the lock unavailable until this long after its acquisition.
-    pub(crate) min_hold: Duration,
-    /// The metrics label and the deadline of a hold whose guard was dropped. If the release finds the hold missing
-    /// before that deadline, the cleanup task reports the loss. After it, the lease may simply have expired.
-    pub(crate) report_loss: Option<(Class, Moment)>,
-    /// The release is not sent before this time. The remaining votes of a lost quorum hold thus keep other clients out
-    /// until its deadline, because the holder may not have noticed the loss.
-    pub(crate) not_before: Option<Moment>,
+    pub(crate) kind: ReleaseKind,
     /// Makes new requests for the lock wait for this release. It is kept until the release is answered or has failed
     /// twice, because the first attempt may have used a dead connection.
-    pub(crate) pending: Option<PendingRequest>,
+    pub(crate) pending: Option<PendingRelease>,
+}
+
+pub(crate) enum ReleaseKind {
+    /// Removes only a queue entry, and reports a grant instead of releasing it. It is attempted once, because a
+    /// departure follows if it fails.
+    Withdrawal,
+    /// Cleans up after an owner that never got a guard.
+    Departure {
+        /// The owner is known to block the lock, so the job does not wait for the window.
+        has_won: bool,
+        /// The options of a call that was queued. If the release finds a grant, that grant was wasted.
+        waiter: Option<Arc<Spec>>,
+    },
+    /// Releases a hold. The server keeps the lock unavailable until `min_hold` after its acquisition.
+    Hold { min_hold: Duration, end: HoldEnding },
+}
+
+pub(crate) enum HoldEnding {
+    /// The holder knows how its hold has ended, or has already sent a release.
+    Reported,
+    /// The guard was dropped. If the release finds the hold missing before its `deadline`, the cleanup task reports the
+    /// loss. After that, the lease may simply have expired.
+    Dropped { class: Class, deadline: Moment },
+    /// A quorum hold was lost, which its holder may not have noticed. The release waits until the `deadline`, so that the
+    /// remaining votes keep other clients out.
+    LostMajority { deadline: Moment },
 }
 
 impl ReleaseJob {
-    /// Releases an owner that did no work under the lock, so `min_hold` does not apply. `tombstone` must be `true` if a
-    /// request of the owner may still reach the server.
-    pub(crate) fn for_owner(keys: &Keys, owner: OwnerId, tombstone: bool) -> Self {
-        let keys = keys.clone();
-        let min_hold = Duration::ZERO;
-        Self {
-            keys,
-            owner,
-            tombstone,
-            is_withdrawal: false,
-            is_departure: true,
-            waits_for_room: false,
-            waiter: None,
-            min_hold,
-            report_loss: None,
-            not_before: None,
-            pending: None,
-        }
+    pub(crate) fn new(keys: &Keys, owner: OwnerId, kind: ReleaseKind) -> Self {
+        Self { keys: keys.clone(), owner, tombstone: false, kind, pending: None }
     }
 
-    /// Removes a waiter from the queue, unless it has a grant.
-    pub(crate) fn withdrawal(keys: &Keys, owner: OwnerId) -> Self {
-        Self { is_withdrawal: true, waits_for_room: true, ..Self::for_owner(keys, owner, false) }
+    /// Releases a grant or a lease under which no work was done.
+    pub(crate) fn for_unused_win(keys: &Keys, owner: OwnerId) -> Self {
+        Self::new(keys, owner, ReleaseKind::Departure { has_won: true, waiter: None })
     }
 
     /// Releases a hold that has ended.
-    pub(crate) fn for_hold(record: &Record) -> Self {
+    pub(crate) fn for_hold(record: &Record, end: HoldEnding) -> Self {
         // A lease that expires frees the lock regardless of `min_hold`. The server keeps the hold slightly beyond the
         // client's deadline, so a release with `min_hold` could still reserve the lock. `Unreachable` also means that
         // the deadline has passed, in that case after a failed renewal.
         let expired = matches!(record.lost_reason(), Some(LostReason::Expired | LostReason::Unreachable));
         let min_hold = if expired { Duration::ZERO } else { record.min_hold() };
-        Self {
-            min_hold,
-            is_departure: false,
-            ..Self::for_owner(&record.keys, record.owner, record.needs_tombstone)
-        }
+        let job = Self::new(&record.keys, record.owner, ReleaseKind::Hold { min_hold, end });
+        Self { tombstone: record.needs_tombstone, ..job }
+    }
+
+    pub(crate) fn is_withdrawal(&self) -> bool {
+        matches!(self.kind, ReleaseKind::Withdrawal)
+    }
+
+    /// Returns `true` if no other waiter is known to be delayed while the job waits for the window.
+    pub(crate) fn waits_for_room(&self) -> bool {
+        matches!(self.kind, ReleaseKind::Withdrawal | ReleaseKind::Departure { has_won: false, .. })
     }
 
     pub(crate) fn request(&self) -> Release<'_> {
-        // `Waiter` removes only a queue entry, and keeps a grant. `Own` removes the owner's hold or queue entry.
-        let target = if self.is_withdrawal { Target::Waiter(self.owner) } else { Target::Own(self.owner) };
-        Release {
-            keys: &self.keys,
-            target,
-            tombstone: self.tombstone.then_some(TOMBSTONE_TTL),
-            min_hold: self.min_hold,
-        }
+        let (target, min_hold) = match self.kind {
+            ReleaseKind::Withdrawal => (Target::Waiter(self.owner), Duration::ZERO),
+            ReleaseKind::Departure { .. } => (Target::Own(self.owner), Duration::ZERO),
+            ReleaseKind::Hold { min_hold, .. } => (Target::Own(self.owner), min_hold),
+        };
+        Release { keys: &self.keys, target, tombstone: self.tombstone.then_some(TOMBSTONE_TTL), min_hold }
     }
 }
 

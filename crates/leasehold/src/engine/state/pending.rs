@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::task::Waker;
 use std::time::Duration;
 
-use super::cleanup_queue::ReleaseJob;
+use super::cleanup_queue::{ReleaseJob, ReleaseKind};
 use super::crowd::Crowd;
-use super::load::Weight;
+use super::crowd::Weight;
 use super::sighting::Sighting;
 use super::spec::Spec;
 use crate::backend::api::{BackendError, LastContact, Ticket};
@@ -149,13 +149,23 @@ pub(crate) enum Stage {
 /// How the server made an owner the holder.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Win {
-    /// A request that was first sent at `sent` returned a full lease, of which the server reported `remaining`. `token`
-    /// is the sequence number of the fencing token, and `number` is set for a numbered permit.
-    Acquired { sent: Moment, token: u64, remaining: Duration, number: Option<u16> },
+    Acquired(FullLease),
     /// A hand-over gave the owner a short lease, which must be claimed.
     Granted(GrantedLease),
     /// The owner has asked for no hold, and the server has let it pass.
     Passed,
+}
+
+/// A lease that needs no claim.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct FullLease {
+    /// When its request was first sent.
+    pub(crate) sent: Moment,
+    pub(crate) token: u64,
+    /// What the server has reported as left.
+    pub(crate) remaining: Duration,
+    /// The number of a numbered permit.
+    pub(crate) number: Option<u16>,
 }
 
 impl Win {
@@ -163,7 +173,7 @@ impl Win {
     /// whose token is then 0.
     pub(crate) fn is_hold(self) -> bool {
         match self {
-            Self::Acquired { token, .. } | Self::Granted(GrantedLease { token, .. }) => token > 0,
+            Self::Acquired(FullLease { token, .. }) | Self::Granted(GrantedLease { token, .. }) => token > 0,
             Self::Passed => false,
         }
     }
@@ -363,10 +373,10 @@ impl PendingAcquire {
     /// Returns the release that must follow if the owner leaves now, unless it has left nothing on the server.
     pub(crate) fn cleanup(&self, owner: OwnerId) -> Option<ReleaseJob> {
         let needs_release = self.in_flight.is_some() || self.residue != ServerResidue::None;
-        needs_release.then(|| ReleaseJob {
-            waits_for_room: !matches!(self.stage, Stage::Won(_)),
-            waiter: (self.ticket.is_some() && self.crowd.is_none()).then(|| self.spec.clone()),
-            ..ReleaseJob::for_owner(&self.spec.keys, owner, self.needs_tombstone())
+        needs_release.then(|| {
+            let waiter = (self.ticket.is_some() && self.crowd.is_none()).then(|| self.spec.clone());
+            let kind = ReleaseKind::Departure { has_won: matches!(self.stage, Stage::Won(_)), waiter };
+            ReleaseJob { tombstone: self.needs_tombstone(), ..ReleaseJob::new(&self.spec.keys, owner, kind) }
         })
     }
 }

@@ -12,7 +12,7 @@ use std::task::Waker;
 
 use super::callers::Callers;
 use super::crowd::Crowd;
-use super::crowds::have_same_terms;
+use super::crowd::have_same_terms;
 use super::holders::{HolderKey, Holders};
 use super::pending::{PendingAcquire, Purpose, ServerResidue, Stage};
 use super::record::Record;

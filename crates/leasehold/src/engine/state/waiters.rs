@@ -46,7 +46,7 @@ pub(crate) struct AwaitedLock {
     /// When this client's latest release of the lock was answered. A grant in an older reply may no longer exist.
     pub(crate) released_at: Moment,
     /// The latest time at which the client learned that it may have missed a push message for the lock.
-    missed_push_at: Moment,
+    stale_until: Moment,
     /// Replies that relate the server's clock to the client's, so that a hold can start before its grant is claimed.
     pub(crate) anchors: Anchors,
     /// The highest ticket with which a caller that waits until the lock is free is known to have passed. It is kept
@@ -79,8 +79,8 @@ impl AwaitedLock {
 
     /// Whether a push message may have been missed after `sent`. The reply to a request sent then may predate what that
     /// message reported, so it must not postpone the recheck.
-    pub(crate) fn missed_push_since(&self, sent: Moment) -> bool {
-        self.missed_push_at >= sent
+    pub(crate) fn is_stale(&self, sent: Moment) -> bool {
+        self.stale_until >= sent
     }
 
     /// Schedules the waiters to rejoin the queue at their tickets, and returns whether there are any. `except` is the
@@ -209,14 +209,14 @@ impl Waiters {
     /// Keeps the replies to the lock's earlier requests from postponing its recheck.
     pub(crate) fn mark_replies_stale(&mut self, keys: &Keys, now: Moment) {
         if let Some(lock) = self.locks.get_mut(keys) {
-            lock.missed_push_at = now;
+            lock.stale_until = now;
         }
     }
 
     /// Records that push messages for this lock may have been missed.
     pub(crate) fn missed_push(&mut self, keys: &Keys, now: Moment) {
         let Some(lock) = self.locks.get_mut(keys) else { return };
-        lock.missed_push_at = now;
+        lock.stale_until = now;
         // Only the first waiter is rechecked, but at a barrier any waiter that the server lost blocks all others.
         lock.queue_uncertain |= keys.kind() == Kind::Barrier;
         // The client may now be connected to another server, to which the old anchors and passed ticket do not apply.

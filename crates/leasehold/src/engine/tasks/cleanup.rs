@@ -90,7 +90,7 @@ impl<'a> Unsent<'a> {
                 &active.job,
                 &format_args!("{MAX_BACKLOG} releases are waiting to be sent"),
             );
-        } else if active.job.waits_for_room {
+        } else if active.job.waits_for_room() {
             self.backlog.push_back(active);
         } else {
             self.holds.push_back(active);

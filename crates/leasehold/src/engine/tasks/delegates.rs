@@ -22,13 +22,13 @@ use crate::base::panic;
 use crate::engine::context::Context;
 use crate::engine::ops::acquisition::Acquisition;
 use crate::engine::ops::queue::wait_for_turn;
-use crate::engine::state::{Crowd, Message, Pressure, Spec, Win};
+use crate::engine::state::{Crowd, Message, Spec, Win};
 use crate::lease;
 use crate::types::{ClientHolder, ErrorKind};
 
 /// The least time between two requests that only ask whether the lock is still busy, or its queue still full. It is half
 /// of the time for which a reply shows that.
-const ASKING_INTERVAL: Duration = Duration::from_millis(50);
+const MIN_REQUEST_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Serves the crowds until `stop` is cancelled.
 pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
@@ -54,13 +54,9 @@ struct Served<'a> {
 
 impl Drop for Served<'_> {
     fn drop(&mut self) {
-        let (spec, calls) = {
-            let mut state = self.crowd.state();
-            state.has_ended = true;
-            (state.spec.clone(), std::mem::take(&mut state.calls))
-        };
+        let spec = self.crowd.state().spec();
+        let calls = self.crowd.state().end();
         self.context.crowds.remove(&spec);
-        // This wakes the calls, oldest first.
         drop(calls);
         self.crowd.news.notify_waiters();
     }
@@ -76,28 +72,23 @@ enum Next {
 /// Keeps the crowd's delegates in the queue, until its pressure has passed and its calls have left.
 async fn serve(served: Served<'_>) {
     let Served { context, ref crowd } = served;
-    let spec = crowd.state().spec.clone();
+    let spec = crowd.state().spec();
     let mut has_recalled = false;
     let mut delegates = FuturesUnordered::new();
     // Has at most one element.
-    let mut asking = FuturesUnordered::new();
+    let mut shared_recheck = FuturesUnordered::new();
     loop {
         let (wakeup, needs_reply) = {
             let mut state = crowd.state();
             let now = context.now();
-            if now >= state.ends_at() {
-                if state.calls.is_empty() {
-                    return;
-                }
-                // New calls join the server's queue again. The remaining ones stay, because they would lose their order
-                // if they were all woken to join it.
-                state.pressure = Pressure::new(now);
+            if state.expire(now) {
+                return;
             }
             while state.next_delegate_at() <= now {
                 let (spec, is_only) = state.add_delegate();
                 delegates.push(delegate(context, crowd, spec, is_only));
             }
-            (state.ends_at().min(state.next_delegate_at()), state.needs_reply)
+            (state.ends_at().min(state.next_delegate_at()), state.status().needs_reply)
         };
         // Moves the calls that are still waiting for room in the window to the crowd. Most would only join the server's
         // queue to leave it again.
@@ -107,16 +98,16 @@ async fn serve(served: Served<'_>) {
         }
         // Without an idle delegate, one has a request in flight, whose reply serves as well.
         if needs_reply
-            && asking.is_empty()
+            && shared_recheck.is_empty()
             && let Some(owner) = context.table().idle_delegate(&spec.keys, crowd)
         {
-            asking.push(join(recheck(context, owner), sleep(ASKING_INTERVAL)));
+            shared_recheck.push(join(recheck(context, owner), sleep(MIN_REQUEST_INTERVAL)));
         }
         tokio::select! {
             biased;
             () = context.closing.cancelled() => return,
             Some(next) = delegates.next() => if next == Next::End { return },
-            Some(_) = asking.next() => {}
+            Some(_) = shared_recheck.next() => {}
             () = crowd.wake_task.notified() => {}
             () = context.clock.sleep_until(wakeup) => {}
         }
@@ -142,12 +133,12 @@ async fn delegate(context: &Context, crowd: &Arc<Crowd>, spec: Arc<Spec>, is_onl
     crowd.news.notify_waiters();
     match turn {
         Ok(Some(win)) => {
-            let found_room = matches!(win, Win::Acquired { .. });
+            let found_room = matches!(win, Win::Acquired(_));
             let round_trip = context.backend.status(&spec.keys).round_trip;
             crowd.state().note_turn(found_room, context.now().since(started), round_trip);
             let next = offer(context, crowd, &spec, delegate.owner.count).await;
             // A free lock with no further calls is no longer overloaded.
-            if found_room && crowd.state().calls.is_empty() { Next::End } else { next }
+            if found_room && crowd.state().is_empty() { Next::End } else { next }
         }
         Ok(None) => Next::Continue,
         Err(error) if error.kind() == ErrorKind::QueueFull => refuse_call(context, crowd),
@@ -159,7 +150,7 @@ async fn delegate(context: &Context, crowd: &Arc<Crowd>, spec: Arc<Spec>, is_onl
 /// Offers an owner that has won to the crowd's calls, until one takes it or none is left.
 async fn offer(context: &Context, crowd: &Crowd, spec: &Spec, owner: u64) -> Next {
     loop {
-        let Some(call) = crowd.state().calls.pop(context.now()) else { return Next::Continue };
+        let Some(call) = crowd.state().pop_call(context.now()) else { return Next::Continue };
         // A call that `max_waiters` was about to refuse may fit now.
         crowd.news.notify_waiters();
         let (taken, answer) = oneshot::channel();
@@ -180,7 +171,7 @@ async fn offer(context: &Context, crowd: &Crowd, spec: &Spec, owner: u64) -> Nex
 /// Handles a full queue, which refuses the crowd's first call unless that has been admitted.
 fn refuse_call(context: &Context, crowd: &Crowd) -> Next {
     let now = context.now();
-    let pause = ASKING_INTERVAL + context.rng.below(ASKING_INTERVAL / 2);
+    let pause = MIN_REQUEST_INTERVAL + context.rng.below(MIN_REQUEST_INTERVAL / 2);
     let refused = crowd.state().note_refusal(now + pause, now);
     if let Some((call, busy)) = refused {
         let _ = call.send(Message::QueueFull(busy));
@@ -201,13 +192,13 @@ async fn until_it_blocks_others(context: &Context, crowd: &Crowd, spec: &Spec) {
         return pending().await;
     }
     loop {
-        let limit = crowd.state().age_at_give_up.max(ASKING_INTERVAL);
+        let limit = crowd.state().age_at_give_up().max(MIN_REQUEST_INTERVAL);
         sleep(limit).await;
         let news = crowd.news.notified();
         crowd.ask_for_reply();
         news.await;
         let state = crowd.state();
-        let holder = state.sighting.as_ref().and_then(|sighting| sighting.busy.holder()?.client());
+        let holder = state.status().sighting.as_ref().and_then(|sighting| sighting.busy.holder()?.client());
         let outlasts_calls = holder.and_then(ClientHolder::held_for).is_none_or(|age| age >= limit);
         if outlasts_calls && !state.has_patient_call(context.now()) {
             return;

@@ -50,7 +50,7 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
 /// Repeats the request of a waiter, once the server's window has room for it.
 pub(super) async fn recheck(context: &Context, owner: u64) {
     let Some(spec) = context.table().pending(owner).map(|pending| pending.spec.clone()) else { return };
-    let admitted = context.admit_under_way(&spec.keys).await;
+    let admitted = context.admit_continuation(&spec.keys).await;
     // The table was unlocked after the owner was chosen, so it may have left, won or sent its own request.
     let call = AcquireCall::begin(context, &mut context.table(), context.owner_id(owner), Purpose::Recheck);
     let Some(call) = call else { return };

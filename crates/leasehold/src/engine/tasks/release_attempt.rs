@@ -10,7 +10,7 @@ use crate::base::Outcome;
 use crate::engine::context::Context;
 use crate::engine::events::withdrawal;
 use crate::engine::ops::release::{outcome, report_late_loss, send_release};
-use crate::engine::state::ReleaseJob;
+use crate::engine::state::{HoldEnding, ReleaseJob, ReleaseKind};
 
 /// What follows an attempt.
 pub(super) enum Next<'a> {
@@ -25,14 +25,14 @@ pub(super) enum Next<'a> {
 pub(super) async fn attempt<'a>(active: ActiveJob<'a>, stop: &CancellationToken) -> Next<'a> {
     let context = active.context;
     let job = &active.job;
-    // `not_before` delays the release of a lost quorum hold until its deadline, because the holder may not have noticed
-    // the loss yet. If the client stops first, the release is not sent, and the remaining votes expire.
-    if let Some(time) = job.not_before.filter(|time| context.now() < *time)
-        && stop.run_until_cancelled(context.clock.sleep_until(time)).await.is_none()
+    // If the client stops first, the release is not sent, and the remaining votes expire.
+    if let ReleaseKind::Hold { end: HoldEnding::LostMajority { deadline }, .. } = job.kind
+        && context.now() < deadline
+        && stop.run_until_cancelled(context.clock.sleep_until(deadline)).await.is_none()
     {
         return Next::Done;
     }
-    let admitted = if job.waits_for_room { context.admit_under_way(&job.keys).await } else { Ok(()) };
+    let admitted = if job.waits_for_room() { context.admit_continuation(&job.keys).await } else { Ok(()) };
     let result = match admitted {
         Ok(()) => send_release(context, job).await,
         Err(error) => Err(error),
@@ -53,29 +53,24 @@ fn settle<'a>(
     let context = active.context;
     let job = &mut active.job;
     let attempt = active.failures;
+    let is_retry = attempt > 0;
     // A withdrawal is not retried, because its call has already reached its time limit or been dropped. If it has
     // failed, a release removes the owner from the queue later.
-    if job.is_withdrawal {
+    if job.is_withdrawal() {
         // This reply means that the owner had no grant, and that the server has removed it from the queue.
         active.left_queue = matches!(result, Ok(ReleaseReply::NotHeld { queued: true, .. }));
         return Next::Done;
     }
     // Dropping `pending` lets the requests that wait for this release continue. The first attempt may have used a dead
     // connection, so they wait for the second attempt too.
-    if attempt > 0 {
+    if is_retry {
         job.pending = None;
     }
     let error = match result {
         Ok(reply) => {
-            // This task reports that the hold was already gone if:
-            // - its guard was dropped, so no caller sees the reply. `report_loss` then has its metrics label and
-            // deadline;
-            // - the deadline has not passed, since after it the lease may simply have expired while the job waited;
-            // - `outcome` finds a loss. Its second argument marks a retry, which never proves a loss because the first
-            //   attempt may have released the hold.
-            if let Some((class, deadline)) = &job.report_loss
+            if let ReleaseKind::Hold { end: HoldEnding::Dropped { class, deadline }, .. } = &job.kind
                 && context.now() < *deadline
-                && let Outcome::Lost(reason) = outcome(&reply, attempt > 0)
+                && let Outcome::Lost(reason) = outcome(&reply, is_retry)
             {
                 report_late_loss(class, &job.keys, job.owner, reason);
             }
@@ -90,7 +85,7 @@ fn settle<'a>(
     if !error.may_recover() {
         report_failure(context, job, &error);
         return Next::Done;
-    } else if stop.is_cancelled() && attempt > 0 {
+    } else if stop.is_cancelled() && is_retry {
         report_failure(context, job, &error);
         return Next::GiveUp;
     }
@@ -103,7 +98,7 @@ fn settle<'a>(
 /// Logs that the release of a hold will not be sent again, unless there was such a warning in the last minute.
 pub(super) fn report_failure(context: &Context, job: &ReleaseJob, cause: &dyn Display) {
     // The server skips a queue entry that is left behind, or its grant expires within seconds.
-    if job.is_departure {
+    if !matches!(job.kind, ReleaseKind::Hold { .. }) {
         return;
     }
     let Some(releases) = context.failed_releases.lock().count(context.now()) else { return };
@@ -143,7 +138,7 @@ impl<'a> ActiveJob<'a> {
 
 impl Drop for ActiveJob<'_> {
     fn drop(&mut self) {
-        if self.job.is_withdrawal {
+        if self.job.is_withdrawal() {
             // Wakes the caller that waits for the withdrawal.
             withdrawal::finish(self.context, self.job.owner.count, self.left_queue);
         } else {

@@ -65,7 +65,10 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
         for record in expired_hand_offs {
             // This frees the lock if the hold was not adopted. An adopted hold has a new owner, so the release does not
             // affect it. `needs_tombstone` is set if an acquire request of the old owner may still arrive.
-            context.queue_release(ReleaseJob::for_owner(&record.keys, record.owner, record.needs_tombstone));
+            context.queue_release(ReleaseJob {
+                tombstone: record.needs_tombstone,
+                ..ReleaseJob::for_unused_win(&record.keys, record.owner)
+            });
         }
         for (record, reason) in expired {
             loss::lose(context, &record, reason);

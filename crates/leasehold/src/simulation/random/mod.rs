@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 use self::fleet::{Fleet, Member};
 pub(super) use self::plan::PLAN_CYCLE;
 use self::plan::{Plan, Severity};
-use super::crowd::{Crowd, GiveUp, HOLD_TIME, Primitive};
+use super::contenders::{Contenders, GiveUp, HOLD_TIME, Primitive};
 use super::history::History;
 use super::world::{Deployment, Layout, World};
 
@@ -134,20 +134,20 @@ async fn check_progress(world: &World, history: &History, fleet: &Fleet) {
         members.map(|member| (member.process.clone(), member.client.clone(), None)).collect();
     let round_trip = Duration::from_millis(fleet.plan.max_latency * 2);
     let give_up = if world.rng().bool() { GiveUp::MaxWait } else { GiveUp::DropFuture };
-    let crowd = Crowd {
+    let contenders = Contenders {
         primitive: Primitive::Lock,
         callers: 60,
         limit: round_trip * 15,
         give_up,
         duration: round_trip * 30,
     };
-    let holds = crowd.run(history, &instances).await;
+    let holds = contenders.run(history, &instances).await;
     let mut previous = Duration::ZERO;
-    for start in holds.iter().map(|hold| hold.0).chain([crowd.duration.saturating_sub(HOLD_TIME)]) {
+    for start in holds.iter().map(|hold| hold.0).chain([contenders.duration.saturating_sub(HOLD_TIME)]) {
         let is_in_time = start <= previous + HOLD_TIME + round_trip * 8;
         assert!(
             is_in_time || instances.is_empty(),
-            "no hold started from {previous:?} to {start:?} with {crowd:?}"
+            "no hold started from {previous:?} to {start:?} with {contenders:?}"
         );
         previous = start;
     }

@@ -6,7 +6,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::simulation::history::{History, Share, tolerate};
 use crate::simulation::world::{Process, World};
-use crate::simulation::{crowd, ms};
+use crate::simulation::{contenders, ms};
 use crate::{AnyClient, Client, Error, Guard};
 
 const SEMAPHORE: &str = "crowded semaphore";
@@ -30,8 +30,10 @@ impl Rush<'_> {
     pub(super) async fn run(&self, client: Option<&Client>) {
         let mut rng = self.world.rng();
         let (name, calls) = match client {
-            Some(_) if rng.u8(..3) == 0 => (rng.choice([crowd::NAME, SEMAPHORE, RW_LOCK]).unwrap(), CROWD),
-            _ => (crowd::NAME, 12),
+            Some(_) if rng.u8(..3) == 0 => {
+                (rng.choice([contenders::NAME, SEMAPHORE, RW_LOCK]).unwrap(), CROWD)
+            }
+            _ => (contenders::NAME, 12),
         };
         // The first half arrives at once and forms the crowd. The second arrives while the first gives up.
         let arrivals = (0..calls).map(|call| if call < calls / 2 || calls < CROWD { 3 } else { 40 });

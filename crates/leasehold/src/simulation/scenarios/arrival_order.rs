@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use super::scene::{Peer, Scene};
-use crate::simulation::crowd::{Crowd, GiveUp, NAME, Primitive};
+use crate::simulation::contenders::{Contenders, GiveUp, NAME, Primitive};
 use crate::simulation::engine::rig::{hold, release};
 use crate::simulation::ms;
 use crate::simulation::world::Layout;
@@ -86,7 +86,7 @@ fn a_distant_instance_gets_its_part_when_calls_are_dropped() {
         // A client measures its round trip when it connects.
         scene.world.network().distances.push((instances[1].0.host, ms(10)));
         sleep(ms(500)).await;
-        let crowd = Crowd {
+        let crowd = Contenders {
             primitive: Primitive::Lock,
             callers: 400,
             limit: ms(1_000),

@@ -8,11 +8,11 @@ use tokio::time::{Instant, sleep};
 use super::scene::Scene;
 use crate::ErrorKind;
 use crate::base::test_size;
-use crate::simulation::crowd::{Crowd, GiveUp, Instance, NAME, Primitive};
+use crate::simulation::contenders::{Contenders, GiveUp, Instance, NAME, Primitive};
 use crate::simulation::ms;
 use crate::simulation::world::Layout;
 
-const THOUSAND: Crowd = Crowd {
+const THOUSAND: Contenders = Contenders {
     primitive: Primitive::Lock,
     callers: 1_000,
     limit: ms(1_000),
@@ -20,9 +20,9 @@ const THOUSAND: Crowd = Crowd {
     duration: ms(1_000),
 };
 
-const SMALL: Crowd = Crowd { callers: 64, limit: ms(100), duration: ms(400), ..THOUSAND };
+const SMALL: Contenders = Contenders { callers: 64, limit: ms(100), duration: ms(400), ..THOUSAND };
 
-const MEDIUM: Crowd = Crowd { callers: 200, limit: ms(250), ..SMALL };
+const MEDIUM: Contenders = Contenders { callers: 200, limit: ms(250), ..SMALL };
 
 const BOTH: &[GiveUp] = &[GiveUp::MaxWait, GiveUp::DropFuture];
 
@@ -36,17 +36,17 @@ async fn instance(scene: &Scene, name: &str) -> Instance {
 }
 
 /// Compares the crowd's holds with those of callers that never give up. `latency` is half of the round trip in ms.
-fn assert_keeps_throughput(layout: Layout, latency: (u64, u64), crowd: Crowd, ways: &[GiveUp]) {
+fn assert_keeps_throughput(layout: Layout, latency: (u64, u64), crowd: Contenders, ways: &[GiveUp]) {
     Scene::run(layout, async |scene| {
         scene.world.network().latency = latency.0..=latency.1;
         let mut instances = Vec::new();
         for name in ["a", "b", "c", "d"] {
             instances.push(instance(&scene, name).await);
         }
-        let patient = Crowd { give_up: GiveUp::Never, callers: 16, ..crowd };
+        let patient = Contenders { give_up: GiveUp::Never, callers: 16, ..crowd };
         let capacity = patient.run(&scene.history, &instances).await.len();
         for &give_up in ways {
-            let crowd = Crowd { give_up, ..crowd };
+            let crowd = Contenders { give_up, ..crowd };
             let holds = crowd.run(&scene.history, &instances).await;
             let case =
                 format!("{} of {capacity} holds on {layout:?} at {latency:?} ms with {crowd:?}", holds.len());
@@ -88,7 +88,7 @@ fn dropped_waits_keep_a_lock_busy() {
 fn every_primitive_keeps_its_throughput() {
     let ways = test_size::choose(&[GiveUp::MaxWait][..], BOTH, BOTH);
     for primitive in test_size::sample(Primitive::ALL, 2) {
-        assert_keeps_throughput(Layout::Standalone, (1, 2), Crowd { primitive, ..SMALL }, ways);
+        assert_keeps_throughput(Layout::Standalone, (1, 2), Contenders { primitive, ..SMALL }, ways);
     }
 }
 
@@ -98,7 +98,7 @@ fn every_distant_deployment_keeps_its_throughput() {
     let ways = test_size::choose(&[GiveUp::MaxWait][..], BOTH, BOTH);
     for layout in [Layout::Sentinel, Layout::Cluster, Layout::Quorum(3)] {
         for callers in test_size::sample([27, 90], 2) {
-            let crowd = Crowd { callers, limit: ms(500), duration: ms(2_500), ..SMALL };
+            let crowd = Contenders { callers, limit: ms(500), duration: ms(2_500), ..SMALL };
             assert_keeps_throughput(layout, (9, 11), crowd, ways);
         }
     }

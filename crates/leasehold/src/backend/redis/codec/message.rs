@@ -44,7 +44,7 @@ pub(crate) fn decode(message: &str, client: Uuid, sender: Option<RunId>) -> Opti
         "e" => Push::Evicted { lock, owner, token },
         "s" => Push::StopRequested { lock, owner, reason: stop_reason(suffix)? },
         "c" => Push::CounterBroken { lock, owner },
-        "r" => Push::MinHoldPending { lock, remaining },
+        "r" => Push::RecheckAfter { lock, remaining },
         _ => {
             let kind = Kind::of_letter(tag.strip_prefix('g')?)?;
             let first = Grant { lock, kind, owner, token, remaining, stamp: None };

@@ -475,9 +475,9 @@ impl ExtendedOps for RedisNode {
 impl Voter for RedisNode {
     async fn vote(&self, request: &Vote, timeout: Duration) -> Result<Reply<VoteReply>> {
         // The quorum has admitted the call on one server. Each server also bounds the votes that it has not answered.
-        if !self.try_admit(&request.keys, Priority::UnderWay) {
+        if !self.try_admit(&request.keys, Priority::Continuation) {
             let arrival = Arrival::at(self.state.clock.now());
-            let admit = self.admit(Admit { keys: &request.keys, priority: Priority::UnderWay, arrival });
+            let admit = self.admit(Admit { keys: &request.keys, priority: Priority::Continuation, arrival });
             let admitted = tokio::time::timeout(self.state.adapt(timeout), admit).await;
             admitted.map_err(|_| BackendError::overloaded(self.address()))??;
         }

@@ -93,7 +93,7 @@ async fn expired_grant_moves_the_lock_to_another_client() {
         "the new grant"
     );
     let push = slow.next_push().await;
-    assert!(matches!(push, Push::MinHoldPending { remaining: Duration::ZERO, .. }), "no recheck: {push:?}");
+    assert!(matches!(push, Push::RecheckAfter { remaining: Duration::ZERO, .. }), "no recheck: {push:?}");
     // The slow waiter rejoins at its old position, and its client is no longer skipped.
     let reply = slow.acquire(&keys, slow_waiter, Mode::Wait(Some(ticket))).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Queued { position: 0, requeued: true, .. }));

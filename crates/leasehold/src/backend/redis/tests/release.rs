@@ -361,7 +361,7 @@ async fn min_hold_keeps_a_released_lock_unavailable() {
     );
     loop {
         match b.next_push().await {
-            Push::MinHoldPending { lock, remaining } => {
+            Push::RecheckAfter { lock, remaining } => {
                 assert!(lock == keys.name() && remaining <= min_hold && remaining > min_hold / 2);
                 break;
             }

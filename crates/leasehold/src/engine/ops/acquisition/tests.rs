@@ -26,7 +26,9 @@ async fn duplicate_reply_does_not_release_the_hold() {
         ))
     };
     call.finish(context, held());
-    let Ok(Accepted::Held(record)) = acquisition.accept(context.now(), 7, remaining, None) else {
+    let Ok(Accepted::Held(record)) =
+        acquisition.accept(FullLease { sent: context.now(), token: 7, remaining, number: None })
+    else {
         panic!("not accepted")
     };
     call.finish(context, held());

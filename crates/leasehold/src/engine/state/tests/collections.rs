@@ -81,7 +81,7 @@ fn bucket_shrinks_when_holds_leave() {
 
 #[test]
 fn waits_only_for_earlier_releases_of_the_same_name() {
-    let releases = Arc::new(PendingRequests::default());
+    let releases = Arc::new(PendingReleases::default());
     let a = keys("a");
     let first = releases.register(&a);
     let second = releases.register(&a);

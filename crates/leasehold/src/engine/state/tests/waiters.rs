@@ -105,7 +105,7 @@ fn request_predates_a_later_release_or_missed_push() {
     for (sent, released, missed) in
         [(10, true, true), (11, false, true), (20, false, true), (21, false, false)]
     {
-        assert_eq!((lock.released_since(at(sent)), lock.missed_push_since(at(sent))), (released, missed));
+        assert_eq!((lock.released_since(at(sent)), lock.is_stale(at(sent))), (released, missed));
     }
 }
 

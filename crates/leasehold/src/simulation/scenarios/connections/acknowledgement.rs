@@ -1,7 +1,7 @@
 //! Writes that the replica, which is machine 1, must acknowledge.
 
 use super::*;
-use crate::simulation::crowd::{NAME, Primitive};
+use crate::simulation::contenders::{NAME, Primitive};
 use crate::{Error, Slot, SlotState, Start};
 
 async fn connect(f: &Fixture, limit: Duration) -> (Client, Lock) {

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::scene::{Peer, Scene};
 use crate::base::test_size;
-use crate::simulation::crowd::NAME;
+use crate::simulation::contenders::NAME;
 use crate::simulation::engine::rig::{hold, release};
 use crate::simulation::history::Share;
 use crate::simulation::ms;

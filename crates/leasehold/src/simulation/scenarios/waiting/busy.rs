@@ -1,7 +1,7 @@
 //! What a call reports when its time limit passes: a busy lock or an outage.
 
 use super::*;
-use crate::simulation::crowd::{Instance, NAME, Primitive};
+use crate::simulation::contenders::{Instance, NAME, Primitive};
 use crate::{Ack, Error, Holder, Remaining};
 
 async fn other_instance(rig: &Rig) -> Instance {

@@ -95,7 +95,7 @@ proptest! {
         let name = match decode(&format!("{tag} {CLIENT}:1 7 1 5000 {length} {rest}"), CLIENT, None) {
             None => return Ok(()),
             Some(Push::Grants(mut grants)) => grants.remove(0).lock,
-            Some(Push::Evicted { lock, .. } | Push::CounterBroken { lock, .. } | Push::MinHoldPending { lock, .. }) => lock,
+            Some(Push::Evicted { lock, .. } | Push::CounterBroken { lock, .. } | Push::RecheckAfter { lock, .. }) => lock,
             Some(other) => panic!("{other:?}"),
         };
         prop_assert_eq!(Some(&*name), rest.get(..length));

@@ -96,11 +96,11 @@ impl Gates {
 
     /// Rechecks and cleanups use the background link, but precede the new calls of both.
     fn admits_new_calls(&self) -> bool {
-        !self.0[Link::Background as usize].queue.has_work_under_way()
+        !self.0[Link::Background as usize].queue.has_continuations()
     }
 
     fn has_room(&mut self, link: Link, priority: Priority) -> bool {
-        self.of(link).has_room() && (priority == Priority::UnderWay || self.admits_new_calls())
+        self.of(link).has_room() && (priority == Priority::Continuation || self.admits_new_calls())
     }
 }
 
@@ -193,7 +193,8 @@ impl Admission {
             let gate = gates.of(link);
             while gate.has_room() && !gate.queue.is_empty() {
                 let now = self.clock.now();
-                let next = if admits_new_calls { gate.queue.pop(now) } else { gate.queue.pop_under_way(now) };
+                let next =
+                    if admits_new_calls { gate.queue.pop(now) } else { gate.queue.pop_continuation(now) };
                 let Some(waiter) = next else { break };
                 gate.reserved += 1;
                 woken.push((link, waiter, Reservation(gate.tick)));

@@ -1,6 +1,6 @@
 //! The requests that wait for room in one window, and their order.
 //!
-//! Work that is under way goes first. New calls are queued by name, as FQ-CoDel queues packets by flow. A name that
+//! Continuations go first. New calls are queued by name, as FQ-CoDel queues packets by flow. A name that
 //! still has calls after its turn is *hot*, and the hot names take turns. While other names wait too, each of the two
 //! classes gets every second turn.
 
@@ -10,7 +10,7 @@ use crate::backend::api::{Admit, Priority};
 use crate::base::{Arrival, Keys, LocalQueue, Moment};
 
 pub(super) struct Queue<T> {
-    under_way: LocalQueue<T>,
+    continuations: LocalQueue<T>,
     new_calls: HashMap<Keys, Name<T>>,
     /// The names that have not had a turn, by the arrival of their first call.
     cold_names: LocalQueue<Keys>,
@@ -29,7 +29,7 @@ struct Name<T> {
 impl<T> Default for Queue<T> {
     fn default() -> Self {
         Self {
-            under_way: LocalQueue::default(),
+            continuations: LocalQueue::default(),
             new_calls: HashMap::new(),
             cold_names: LocalQueue::default(),
             hot_names: LocalQueue::default(),
@@ -40,16 +40,16 @@ impl<T> Default for Queue<T> {
 
 impl<T> Queue<T> {
     pub(super) fn is_empty(&self) -> bool {
-        self.under_way.is_empty() && self.new_calls.is_empty()
+        self.continuations.is_empty() && self.new_calls.is_empty()
     }
 
-    pub(super) fn has_work_under_way(&self) -> bool {
-        !self.under_way.is_empty()
+    pub(super) fn has_continuations(&self) -> bool {
+        !self.continuations.is_empty()
     }
 
     pub(super) fn push(&mut self, Admit { keys, priority, arrival }: Admit<'_>, request: T) {
-        if priority == Priority::UnderWay {
-            return self.under_way.push(arrival, request);
+        if priority == Priority::Continuation {
+            return self.continuations.push(arrival, request);
         }
         let name = self.new_calls.entry(keys.clone()).or_insert_with(|| {
             self.cold_names.push(arrival, keys.clone());
@@ -60,9 +60,9 @@ impl<T> Queue<T> {
 
     /// Removes a request whose call has ended, if it is still queued.
     pub(super) fn give_up(&mut self, Admit { keys, priority, arrival }: Admit<'_>, now: Moment) -> Option<T> {
-        if priority == Priority::UnderWay {
+        if priority == Priority::Continuation {
             // Some of these belong to background tasks, which never give up, so they stay in order.
-            return self.under_way.remove(arrival);
+            return self.continuations.remove(arrival);
         }
         let name = self.new_calls.get_mut(keys)?;
         let request = name.calls.give_up(arrival, now);
@@ -77,12 +77,12 @@ impl<T> Queue<T> {
         request
     }
 
-    pub(super) fn pop_under_way(&mut self, now: Moment) -> Option<T> {
-        self.under_way.pop(now)
+    pub(super) fn pop_continuation(&mut self, now: Moment) -> Option<T> {
+        self.continuations.pop(now)
     }
 
     pub(super) fn pop(&mut self, now: Moment) -> Option<T> {
-        self.pop_under_way(now).or_else(|| self.pop_new(now))
+        self.pop_continuation(now).or_else(|| self.pop_new(now))
     }
 
     fn pop_new(&mut self, now: Moment) -> Option<T> {

@@ -430,12 +430,12 @@ impl Harness {
         loop {
             let push = tokio::time::timeout(CALL_TIMEOUT, client.pushes.recv()).await;
             match push.expect("the marker message did not arrive").expect("the push channel closed") {
-                Push::MinHoldPending { lock, .. } if lock == "last" => return drain_pushes,
+                Push::RecheckAfter { lock, .. } if lock == "last" => return drain_pushes,
                 // Pushes left over from a failed program are about another name.
                 Push::Grants(grants) if grants.iter().all(|grant| grant.lock != name) => {}
                 Push::Evicted { lock, .. } if lock != name => {}
                 // The model covers neither the invalidation of tracked keys, nor the recheck after an expired grant.
-                Push::Missed | Push::Changed(_) | Push::MinHoldPending { remaining: Duration::ZERO, .. } => {}
+                Push::Missed | Push::Changed(_) | Push::RecheckAfter { remaining: Duration::ZERO, .. } => {}
                 push => drain_pushes.push(push),
             }
         }

@@ -40,7 +40,7 @@ pub(super) enum GiveUp {
 pub(super) type Instance = (Process, AnyClient, Option<Client>);
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Crowd {
+pub(super) struct Contenders {
     pub(super) primitive: Primitive,
     /// The callers are spread evenly over the instances, and their first calls over one `limit`.
     pub(super) callers: u32,
@@ -50,7 +50,7 @@ pub(super) struct Crowd {
     pub(super) duration: Duration,
 }
 
-impl Crowd {
+impl Contenders {
     /// Returns the start and the instance of each hold. Panics at any error except a true `Busy`.
     pub(super) async fn run(self, history: &History, instances: &[Instance]) -> Vec<(Duration, usize)> {
         let start = Instant::now() + self.limit * 2;

@@ -8,13 +8,13 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tracing::warn;
 
-use super::crowd::Crowd;
+use super::calls::Crowd;
 use super::load::{Load, Weight};
 use super::pressure::Unserved;
-use super::spec::Spec;
-use super::warning_limit::WarningLimit;
 use crate::backend::api::Share;
 use crate::base::{Keys, Moment, panic};
+use crate::engine::state::spec::Spec;
+use crate::engine::state::warning_limit::WarningLimit;
 use crate::lease::LeaseKind;
 
 /// The options that a delegate sends to the server, and that its calls must therefore share. The label is not among them,
@@ -42,7 +42,7 @@ impl Terms {
     }
 }
 
-pub(super) fn have_same_terms(one: &Spec, other: &Spec) -> bool {
+pub(crate) fn have_same_terms(one: &Spec, other: &Spec) -> bool {
     Terms::of(one) == Terms::of(other)
 }
 
@@ -79,7 +79,7 @@ impl Crowds {
 
     /// Returns the crowd in which a new call waits, if there is one.
     pub(crate) fn find(&self, spec: &Spec) -> Option<Arc<Crowd>> {
-        self.get(spec).filter(|crowd| crowd.state().pressure.is_high())
+        self.get(spec).filter(|crowd| crowd.state().is_hot())
     }
 
     pub(crate) fn note_served(&self, spec: &Spec) {
@@ -111,7 +111,7 @@ impl Crowds {
         let mut added = None;
         let add = || Arc::clone(added.insert(Arc::new(Crowd::new(spec.clone(), now))));
         let crowd = self.by_terms.lock().entry(Terms::of(spec)).or_insert_with(add).clone();
-        let has_become_high = crowd.state().pressure.note_unserved(unserved, now);
+        let has_become_high = crowd.state().note_unserved(unserved, now);
         if let Some(crowd) = added {
             self.new.lock().push(crowd);
             self.added.notify_one();

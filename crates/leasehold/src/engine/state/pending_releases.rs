@@ -5,7 +5,7 @@
 //!
 //! A *departure* is the release of a call that ended without a guard, such as a cancelled wait.
 //!
-//! A request counts as *attempted*, or finished, once its sender has dropped its `PendingRequest`. It need not have
+//! A release counts as *attempted*, or finished, once its sender has dropped its `PendingRelease`. It need not have
 //! succeeded.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
@@ -18,17 +18,17 @@ use tokio_util::sync::CancellationToken;
 use crate::base::{Keys, Kind};
 
 #[derive(Default)]
-pub(crate) struct PendingRequests {
+pub(crate) struct PendingReleases {
     state: Mutex<State>,
-    /// Wakes the threads in `block_until_attempted` whenever a request finishes.
+    /// Wakes the threads in `block_until_attempted` whenever a release finishes.
     finished: Condvar,
 }
 
 #[derive(Default)]
 struct State {
-    /// IDs rise in the order of registration, so they tell earlier requests from later ones.
+    /// IDs rise in the order of registration, so they tell earlier releases from later ones.
     next_id: u64,
-    /// The IDs of the requests, of any name, that have not been attempted yet.
+    /// The IDs of the releases, of any name, that have not been attempted yet.
     unfinished: BTreeSet<u64>,
     /// Oldest first. An entry stays until it and all earlier ones of its name have finished. The kind of lock is
     /// ignored, because a hold of one kind also blocks the others.
@@ -43,26 +43,26 @@ struct Entry {
     removed: Option<CancellationToken>,
 }
 
-/// One pending request. Dropping it marks the request as attempted.
-pub(crate) struct PendingRequest {
-    /// The list from which the request removes itself when it is dropped.
-    all: Arc<PendingRequests>,
+/// One pending release. Dropping it marks the release as attempted.
+pub(crate) struct PendingRelease {
+    /// The list from which the release removes itself when it is dropped.
+    all: Arc<PendingReleases>,
     name: Arc<str>,
     id: u64,
 }
 
-impl PendingRequests {
-    /// Adds a request for this name. It is pending until the result is dropped.
-    pub(crate) fn register(self: &Arc<Self>, keys: &Keys) -> PendingRequest {
+impl PendingReleases {
+    /// Adds a release for this name. It is pending until the result is dropped.
+    pub(crate) fn register(self: &Arc<Self>, keys: &Keys) -> PendingRelease {
         self.push(keys, None)
     }
 
     /// Registers the release of a call that has ended without a guard.
-    pub(crate) fn register_departure(self: &Arc<Self>, keys: &Keys) -> PendingRequest {
+    pub(crate) fn register_departure(self: &Arc<Self>, keys: &Keys) -> PendingRelease {
         self.push(keys, Some(keys.kind()))
     }
 
-    fn push(self: &Arc<Self>, keys: &Keys, departure: Option<Kind>) -> PendingRequest {
+    fn push(self: &Arc<Self>, keys: &Keys, departure: Option<Kind>) -> PendingRelease {
         let mut state = self.state.lock();
         let id = state.next_id;
         state.next_id += 1;
@@ -72,11 +72,11 @@ impl PendingRequests {
             departure,
             removed: None,
         });
-        PendingRequest { all: Arc::clone(self), name: keys.shared_name(), id }
+        PendingRelease { all: Arc::clone(self), name: keys.shared_name(), id }
     }
 
-    /// Returns a token that is cancelled when the requests now pending for this name have been attempted, or `None`
-    /// if there are none. Later requests do not delay it.
+    /// Returns a token that is cancelled when the releases now pending for this name have been attempted, or `None`
+    /// if there are none. Later releases do not delay it.
     pub(crate) fn attempted(&self, keys: &Keys) -> Option<CancellationToken> {
         let mut state = self.state.lock();
         let newest = state.by_name.get_mut(keys.name())?.back_mut()?;
@@ -94,7 +94,7 @@ impl PendingRequests {
         Some(newest.removed.get_or_insert_default().clone())
     }
 
-    /// Blocks the thread until all requests now pending have been attempted, for at most `limit`.
+    /// Blocks the thread until all releases now pending have been attempted, for at most `limit`.
     pub(crate) fn block_until_attempted(&self, limit: Duration) {
         let mut state = self.state.lock();
         let end = state.next_id;
@@ -103,7 +103,7 @@ impl PendingRequests {
     }
 }
 
-impl Drop for PendingRequest {
+impl Drop for PendingRelease {
     fn drop(&mut self) {
         let mut state = self.all.state.lock();
         let State { unfinished, by_name, .. } = &mut *state;

@@ -1,4 +1,4 @@
-//! The calls that wait in the client for one overloaded lock, and what their delegates have learned about it.
+//! The calls that wait in the client for one hot lock, and what their delegates have learned about it.
 //!
 //! `ops/local_wait` is the calls' side, and `tasks/delegates` the delegates' side.
 
@@ -11,10 +11,10 @@ use tokio::sync::{Notify, oneshot};
 use super::delegate_limit::DelegateLimit;
 use super::load::Weight;
 use super::pressure::{Pressure, Unserved};
-use super::sighting::Sighting;
-use super::spec::Spec;
 use crate::backend::api::BackendError;
 use crate::base::{Arrival, LocalQueue, Moment};
+use crate::engine::state::sighting::Sighting;
+use crate::engine::state::spec::Spec;
 use crate::lease;
 use crate::types::{Busy, Remaining};
 
@@ -36,6 +36,8 @@ pub(crate) enum Message {
 /// Whether `max_waiters` lets a call join the crowd.
 pub(crate) enum Room {
     Available,
+    /// The call must join the server's queue itself.
+    CrowdEnded,
     /// The server has not decided about the crowd's first call yet.
     Unknown,
     /// The crowd's own calls have reached their share of the limit.
@@ -57,12 +59,12 @@ pub(crate) struct Crowd {
 
 pub(crate) struct CrowdState {
     /// The options of the latest call, which the next delegate uses.
-    pub(crate) spec: Arc<Spec>,
-    pub(crate) pressure: Pressure,
-    pub(crate) has_ended: bool,
-    pub(crate) calls: Calls,
+    spec: Arc<Spec>,
+    pressure: Pressure,
+    has_ended: bool,
+    calls: Calls,
     /// How long the latest call that gave up here had waited, or a guess until one has.
-    pub(crate) age_at_give_up: Duration,
+    age_at_give_up: Duration,
     /// When a call last left, with or without a hold.
     call_left_at: Moment,
 
@@ -76,7 +78,12 @@ pub(crate) struct CrowdState {
     /// The length of the server's queue when a delegate last joined it, and that time.
     queue_length: u64,
     joined_at: Moment,
+    status: LockStatus,
+}
 
+/// What the crowd knows about its lock. Other modules can only read it.
+#[derive(Default)]
+pub(crate) struct LockStatus {
     /// What the latest reply to a delegate has shown.
     pub(crate) sighting: Option<Sighting>,
     /// The error of the latest request of a delegate, if it failed.
@@ -104,11 +111,7 @@ impl Crowd {
             paused_until: Moment::default(),
             queue_length: 1,
             joined_at: now,
-            error: None,
-            sighting: None,
-            blocked_until: Moment::default(),
-            needs_reply: false,
-            acknowledged_at: None,
+            status: LockStatus::default(),
         };
         Self { state: Mutex::new(state), wake_task: Notify::new(), news: Notify::new() }
     }
@@ -119,7 +122,7 @@ impl Crowd {
 
     /// Makes a delegate repeat its request. [`news`](Self::news) reports the reply.
     pub(crate) fn ask_for_reply(&self) {
-        if !std::mem::replace(&mut self.state().needs_reply, true) {
+        if !std::mem::replace(&mut self.state().status.needs_reply, true) {
             self.wake_task.notify_one();
         }
     }
@@ -152,7 +155,9 @@ impl CrowdState {
     pub(crate) fn room(&self, started: Moment, now: Moment) -> Room {
         let is_length_recent = now.since(self.joined_at) <= MAX_AGE_OF_LENGTH;
         let waiters = if is_length_recent { self.demand() } else { self.calls.len() as u64 };
-        if let Some(busy) = self.refusal_since(started) {
+        if self.has_ended {
+            Room::CrowdEnded
+        } else if let Some(busy) = self.refusal_since(started) {
             Room::Refused(busy)
         } else if self.spec.max_waiters == 0 || self.calls.is_empty() {
             Room::Available
@@ -167,7 +172,7 @@ impl CrowdState {
 
     /// Returns the server's refusal of a delegate, if that request was not sent before `time`.
     fn refusal_since(&self, time: Moment) -> Option<Busy> {
-        let Sighting { busy, at } = self.sighting.as_ref()?;
+        let Sighting { busy, at } = self.status.sighting.as_ref()?;
         (busy.queue_full && *at >= time).then(|| busy.clone())
     }
 
@@ -195,6 +200,27 @@ impl CrowdState {
         Some(call)
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.calls.is_empty()
+    }
+
+    pub(crate) fn status(&self) -> &LockStatus {
+        &self.status
+    }
+
+    pub(crate) fn note_acknowledged_probe(&mut self, sent: Moment) {
+        self.status.acknowledged_at = Some(sent);
+    }
+
+    pub(super) fn is_hot(&self) -> bool {
+        self.pressure.is_high()
+    }
+
+    /// Returns `true` if the lock has become hot.
+    pub(super) fn note_unserved(&mut self, unserved: Unserved, now: Moment) -> bool {
+        self.pressure.note_unserved(unserved, now)
+    }
+
     pub(super) fn note_served(&mut self) {
         self.pressure.note_served();
         // The call, or its delegate, has left a place in the server's queue.
@@ -204,6 +230,36 @@ impl CrowdState {
 
 /// The delegates' side.
 impl CrowdState {
+    pub(crate) fn spec(&self) -> Arc<Spec> {
+        self.spec.clone()
+    }
+
+    pub(crate) fn age_at_give_up(&self) -> Duration {
+        self.age_at_give_up
+    }
+
+    /// Removes the call that is served next.
+    pub(crate) fn pop_call(&mut self, now: Moment) -> Option<oneshot::Sender<Message>> {
+        self.calls.pop(now)
+    }
+
+    /// Ends the pressure if its time has passed. Returns `true` if the crowd is then no longer needed.
+    pub(crate) fn expire(&mut self, now: Moment) -> bool {
+        let has_expired = now >= self.ends_at();
+        if has_expired {
+            // New calls join the server's queue again. The remaining ones stay, because they would lose their order if
+            // they were all woken to join it.
+            self.pressure = Pressure::new(now);
+        }
+        has_expired && self.calls.is_empty()
+    }
+
+    /// Ends the crowd. Dropping the result wakes its calls, oldest first.
+    pub(crate) fn end(&mut self) -> Calls {
+        self.has_ended = true;
+        std::mem::take(&mut self.calls)
+    }
+
     /// Returns when the crowd ends or begins to drain, unless something changes until then.
     pub(crate) fn ends_at(&self) -> Moment {
         let is_idle = self.delegates > 0 && self.calls.is_empty();
@@ -240,7 +296,7 @@ impl CrowdState {
     /// Records that a delegate has left the queue, with or without a hold.
     pub(crate) fn remove_delegate(&mut self) {
         self.delegates -= 1;
-        self.blocked_until = Moment::default();
+        self.status.blocked_until = Moment::default();
     }
 
     pub(crate) fn note_turn(&mut self, found_room: bool, waited: Duration, round_trip: Duration) {
@@ -261,13 +317,13 @@ impl CrowdState {
     }
 
     /// Records that a delegate's request has ended.
-    pub(super) fn note_result(&mut self, error: Option<Box<BackendError>>) {
-        self.blocked_until = Moment::default();
-        self.error = error;
+    pub(crate) fn note_result(&mut self, error: Option<Box<BackendError>>) {
+        self.status.blocked_until = Moment::default();
+        self.status.error = error;
     }
 
     /// Records what the reply to a delegate has shown. `has_joined` means that it was not queued before that request.
-    pub(super) fn note_sighting(&mut self, sighting: &Sighting, is_queued: bool, has_joined: bool) {
+    pub(crate) fn note_sighting(&mut self, sighting: &Sighting, is_queued: bool, has_joined: bool) {
         let Sighting { busy, at } = sighting;
         self.is_admitted |= is_queued;
         if let Some(place) = busy.place.filter(|_| has_joined) {
@@ -280,9 +336,9 @@ impl CrowdState {
             && is_queued
             && !busy.is_foreign()
         {
-            self.blocked_until = *at + remaining.min(lease::claim_time(self.spec.lease));
+            self.status.blocked_until = *at + remaining.min(lease::claim_time(self.spec.lease));
         }
-        self.sighting = Some(sighting.clone());
-        self.needs_reply = false;
+        self.status.sighting = Some(sighting.clone());
+        self.status.needs_reply = false;
     }
 }
