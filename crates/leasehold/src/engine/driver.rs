@@ -10,8 +10,8 @@ use tracing::{debug, warn};
 use uuid::Uuid;
 
 use super::context::{Context, Settings};
-use super::events::{push, withdrawal, work};
-use super::state::{Lifecycle, OwnerState, Record};
+use super::events::{push, waitlist, work};
+use super::state::{Lifecycle, Record};
 use super::tasks::{cleanup, delegates, leader_value, recheck, renewal, watch};
 use crate::backend::api::{Backend, PushHandler};
 use crate::base::{Background, panic};
@@ -188,9 +188,7 @@ fn cancel_waits(context: &Context, lifecycle: Lifecycle) -> usize {
         let mut table = context.table();
         // A concurrent or earlier call of `close` may be further.
         table.lifecycle = table.lifecycle.max(lifecycle);
-        table.owners_where(
-            |state| matches!(state, OwnerState::Pending(pending) if !lifecycle.admits(pending.is_spawned_work)),
-        )
+        table.waitlist.refused_by(lifecycle)
     };
     if lifecycle == Lifecycle::Closed {
         let watches = context.watches.lock().close();
@@ -198,7 +196,7 @@ fn cancel_waits(context: &Context, lifecycle: Lifecycle) -> usize {
         drop(watches);
     }
     for &owner in &owners {
-        withdrawal::cancel(context, owner);
+        waitlist::transition(context, |waitlist| waitlist.cancel(context.owner_id(owner)));
     }
     owners.len()
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tracing::{debug, info, warn};
 
-use super::{grant, loss, passing, timers};
+use super::{loss, waitlist};
 use crate::backend::api::{Push, PushHandler};
 use crate::base::{Keys, Kind, LostReason, Moment, panic};
 use crate::engine::context::Context;
@@ -56,7 +56,7 @@ fn handle(context: &Context, push: Push) {
                 );
             }
         }
-        Push::Grants(grants) => grants.iter().for_each(|grant| grant::handle_pushed(context, grant)),
+        Push::Grants(grants) => grants.iter().for_each(|grant| waitlist::handle_pushed_grant(context, grant)),
         // The hold was released by force. `sequence` is the number in its fencing token.
         Push::Evicted { lock, owner, token } => {
             let record = context.table().hold(owner.count).map(|hold| hold.record.clone());
@@ -82,17 +82,17 @@ fn handle(context: &Context, push: Push) {
         Push::CounterBroken { lock, owner } => {
             warn!(lock, %owner, "the lock's fencing counter is invalid");
             // The server cannot issue a token, so no grant will come. The recheck returns that error to the waiter.
-            timers::recheck_now(context, |keys| keys.name() == lock);
+            waitlist::recheck_now(context, |keys| keys.name() == lock);
         }
         // The callers that only wait until the lock is free may continue, if their ticket is at most `passed`.
         Push::Free { lock, passed } => {
             if let Some(keys) = Keys::from_key(&lock) {
-                passing::handle(context, &keys, passed);
+                waitlist::transition(context, |waitlist| waitlist.on_passed(&keys, passed));
             }
         }
         Push::RecheckAfter { lock, remaining } => {
             if let Some(keys) = Keys::from_key(&lock) {
-                timers::recheck_after_release(context, &keys, remaining);
+                waitlist::recheck_after_release(context, &keys, remaining);
             }
         }
         // An empty list means that any key may have changed, as after a flush.
@@ -148,8 +148,8 @@ fn recheck(context: &Context, filter: impl Fn(&Keys) -> bool) {
     debug!("push messages may have been missed; rechecking the awaited locks");
     // The server may have lost the queue again, including the waiters that have just rejoined it. A requeue that is in
     // progress must therefore start again.
-    context.table().waiters.cancel_requeues(&filter);
-    timers::recheck_now(context, filter);
+    context.table().waitlist.cancel_requeues(&filter);
+    waitlist::recheck_now(context, filter);
 }
 
 /// Schedules a check of the tracked shared holds of a name, after this client has written to its key. The server stops
@@ -179,11 +179,8 @@ fn invalidate(context: &Context, locks: &[String]) {
             context.wake_share_check.notify_one();
         }
     }
-    for keys in locks.iter().filter_map(|lock| Keys::from_key(lock)) {
-        // Only waiters behind another library's holder are rechecked, because that holder makes no hand-over.
-        timers::recheck_foreign(context, &mut table, &keys);
-    }
-    drop(table);
+    let effects = table.waitlist.on_invalidation(locks.iter().filter_map(|lock| Keys::from_key(lock)), now);
+    waitlist::unlock_and_apply(context, table, effects);
     context.wake_renewal.notify_one();
 }
 

@@ -8,7 +8,7 @@ use super::retry::send_with_retries;
 use crate::backend::api::{Change, ChangeOp, ChangeReply, Share};
 use crate::base::{Keys, LostReason, OwnerId};
 use crate::engine::context::Context;
-use crate::engine::events::{grant, loss, timers};
+use crate::engine::events::{loss, waitlist};
 use crate::engine::state::Record;
 use crate::types::{Error, Phase};
 
@@ -67,7 +67,7 @@ pub(crate) async fn change(
     unanswered.count.fetch_sub(1, Ordering::Relaxed);
     debug!(lock = keys.name(), what = ?op, body = ?reply.body, "changed");
     // The change may have made room for this client's waiters, whose grants are in the reply.
-    grant::handle_reply_grants(context, keys, &reply, sent);
+    waitlist::handle_reply_grants(context, keys, &reply, sent);
     Ok(reply.body)
 }
 
@@ -85,7 +85,7 @@ struct UnansweredRequests<'a> {
 impl Drop for UnansweredRequests<'_> {
     fn drop(&mut self) {
         if *self.count.get_mut() > 0 {
-            timers::recheck_now(self.context, |keys| keys == self.keys);
+            waitlist::recheck_now(self.context, |keys| keys == self.keys);
         }
     }
 }

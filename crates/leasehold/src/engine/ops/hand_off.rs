@@ -9,13 +9,14 @@ use std::sync::Arc;
 
 use tracing::debug;
 
-use super::acquisition::{Accepted, Acquisition};
+use super::acquire::acquisition::{Accepted, Acquisition};
 use super::retry::may_retry;
 use crate::backend::api::{Adopt, Ownership, TOMBSTONE_TTL};
 use crate::base::Kind;
 use crate::engine::context::Context;
 use crate::engine::events::loss;
-use crate::engine::state::{FullLease, PendingAcquire, Purpose, Record, Spec};
+use crate::engine::state::waitlist::{FullLease, PendingAcquire, RequestEnd};
+use crate::engine::state::{Record, Spec};
 use crate::types::{Error, HandOff, Phase};
 
 /// Ends the hold in this client, but leaves it on the server for another client to adopt. Sends no request.
@@ -71,9 +72,7 @@ pub(crate) async fn adopt(
     // Counts the successful replies that left less than half of the lease, which have their own limit of attempts.
     let mut stale_replies = 0;
     loop {
-        // Records the request as in flight, so that a dropped call releases the owner. `Try` marks it as one that joins
-        // no queue. After an attempt with an unknown outcome, `sent` remains the time of that attempt.
-        let sent = acquisition.with_pending(|pending| pending.begin_request(Purpose::Try, context.now()))?;
+        let sent = acquisition.begin_other_request()?;
         let request = Adopt {
             keys: &spec.keys,
             previous_owner: hand_off.owner(),
@@ -85,10 +84,14 @@ pub(crate) async fn adopt(
             holder_info: &spec.holder_info,
         };
         let result = backend.adopt(request, context.settings.command_timeout).await;
-        acquisition.with_pending(|pending| pending.end_request(result.as_ref().err()))?;
+        acquisition.end_other_request(match result.as_ref().map(|reply| reply.body) {
+            Ok(Ownership::Held { .. }) => RequestEnd::Applied,
+            Ok(Ownership::NotHeld(_)) => RequestEnd::Rejected,
+            Err(error) => RequestEnd::Failed(error),
+        })?;
         // After an attempt with an unknown outcome, this owner may already hold the lock. Giving up would release it
         // although the work that it protects is not finished, so the retries continue for up to one lease.
-        let may_hold = acquisition.with_pending(|pending| pending.needs_tombstone())?;
+        let may_hold = acquisition.read(PendingAcquire::needs_tombstone)?;
         match result.map(|reply| reply.body) {
             Ok(Ownership::Held { token, remaining, .. }) => {
                 // Starts the hold, unless less than half of the lease is left.
@@ -101,8 +104,6 @@ pub(crate) async fn adopt(
             }
             // The hold has ended, or belongs to another owner. `found` says what the server has in its place.
             Ok(Ownership::NotHeld(found)) => {
-                // The owner then needs no release, unless an earlier attempt may have taken effect.
-                acquisition.with_pending(PendingAcquire::wrote_nothing)?;
                 return Err(acquisition.annotate(Error::lost(loss::reason_for(found))));
             }
             Err(error) if error.is_temporary() && (may_retry(retry) || may_hold && context.now() < end) => {

@@ -9,7 +9,7 @@ use super::retry::send_with_retries;
 use crate::backend::api::{BackendError, BackendErrorKind, Release, ReleaseReply, RequestStop, Target};
 use crate::base::{Keys, OwnerId};
 use crate::engine::context::Context;
-use crate::engine::events::grant;
+use crate::engine::events::waitlist;
 use crate::types::{ClientHolder, Error, Evicted, Phase, Seen, SeenHold, SeenShares, StopOutcome};
 
 /// Reads the state of an exclusive lock.
@@ -88,7 +88,7 @@ async fn release_by_force(context: &Context, keys: &Keys, target: Target<'_>) ->
     })
     .await?;
     // The release may have handed the lock to one of this client's waiters, whose grant is in the reply.
-    grant::handle_reply_grants(context, keys, &reply, sent);
+    waitlist::handle_reply_grants(context, keys, &reply, sent);
     match reply.body {
         ReleaseReply::Released { .. } => {
             let (owner, token, kind) = match target {

@@ -12,14 +12,14 @@ use std::time::Duration;
 
 use tracing::debug;
 
-use super::acquisition::{Accepted, Acquired, Acquisition};
+use super::acquire::acquisition::{Accepted, Acquired, Acquisition};
 use super::release::release_in_background;
 use super::retry::may_retry;
 use crate::backend::api::{AcquireAll, AcquireAllReply};
 use crate::base::Moment;
 use crate::engine::context::Context;
-use crate::engine::events::acquire_reply::foreign_data_error;
-use crate::engine::state::{FullLease, Purpose, Record, Spec};
+use crate::engine::state::waitlist::{FullLease, RequestEnd, foreign_data_error};
+use crate::engine::state::{Record, Spec};
 use crate::types::{Error, ErrorKind};
 
 /// Acquires all locks if all are free, and otherwise reports the first busy one. All get the lease of the first.
@@ -55,24 +55,17 @@ pub(crate) async fn try_acquire_all(
         let mut sent = Vec::new();
         for acquisition in &all {
             locks.push((&acquisition.spec.keys, acquisition.owner));
-            // Records the request as in flight, so that a dropped call releases the owner. After an attempt with an
-            // unknown outcome, the returned time is still that of the earlier attempt.
-            sent.push(
-                acquisition.with_pending(|pending| pending.begin_request(Purpose::Try, context.now()))?,
-            );
+            sent.push(acquisition.begin_other_request()?);
         }
         let request = AcquireAll { locks, lease: first.lease, holder_info: &first.holder_info };
         let result = backend.acquire_all(request, context.settings.command_timeout).await;
         let result = result.map(|reply| reply.body);
-        for acquisition in &all {
-            acquisition.with_pending(|pending| {
-                pending.end_request(result.as_ref().err());
-                if matches!(result, Ok(AcquireAllReply::Busy(..) | AcquireAllReply::Refused(..))) {
-                    // The owner then needs no release, unless an earlier attempt may have taken effect.
-                    pending.wrote_nothing();
-                }
-            })?;
-        }
+        let end = match &result {
+            Ok(AcquireAllReply::Held(_) | AcquireAllReply::OwnerEnded) => RequestEnd::Applied,
+            Ok(AcquireAllReply::Busy(..) | AcquireAllReply::Refused(..)) => RequestEnd::Rejected,
+            Err(error) => RequestEnd::Failed(error),
+        };
+        all.iter().try_for_each(|acquisition| acquisition.end_other_request(end))?;
         match result {
             Ok(AcquireAllReply::Held(leases)) => match accept_all(context, &mut all, sent, leases)? {
                 Ok(records) => return Ok(Acquired::Held(records)),

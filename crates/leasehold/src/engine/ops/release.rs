@@ -8,9 +8,9 @@ use super::retry::retry;
 use crate::backend::api::{BackendError, ReleaseReply, Reply};
 use crate::base::{Class, HoldState, Keys, Kind, LostReason, Moment, Outcome, OwnerId, metrics, panic};
 use crate::engine::context::Context;
-use crate::engine::events::{grant, loss, timers, withdrawal, work};
+use crate::engine::events::{loss, waitlist, work};
 use crate::engine::state::{
-    HoldEnding, IfAbandoned, Record, ReleaseJob, ReleaseKind, Unserved, UnservedCall, Weight,
+    HoldEnding, IfAbandoned, Record, ReleaseJob, ReleaseKind, Sighting, Unserved, UnservedCall, Weight,
 };
 use crate::types::{Error, Phase};
 
@@ -105,11 +105,9 @@ fn apply_reply(
     sent: Moment,
 ) -> ReleaseReply {
     let ReleaseJob { ref keys, owner, .. } = *job;
-    if let Some(lock) = context.table().waiters.get_mut(keys).filter(|_| !job.is_withdrawal()) {
-        // The reply to a request that was sent before `released_at` may still report a grant for this owner. The client
-        // then knows that the grant needs no second release. A withdrawal does not set the time, because it leaves a
-        // grant valid.
-        lock.released_at = context.now();
+    // A withdrawal leaves a grant valid.
+    if !job.is_withdrawal() {
+        context.table().waitlist.on_own_release(keys, context.now());
     }
     if let ReleaseKind::Departure { waiter: Some(waiter), .. } = &job.kind
         && matches!(reply.body, ReleaseReply::Released { .. })
@@ -130,7 +128,7 @@ fn apply_reply(
         // `min_hold` delays the hand-over. If the next waiter belongs to this client, it gets no other notice, so it
         // must recheck when the delay ends.
         ReleaseReply::Released { min_hold_remaining: delay, .. } if !delay.is_zero() => {
-            timers::recheck_after_release(context, keys, *delay);
+            waitlist::recheck_after_release(context, keys, *delay);
         }
         ReleaseReply::Released { .. } => {}
         ReleaseReply::NotHeld { queued: true, .. } => trace!(lock = keys.name(), %owner, "left the queue"),
@@ -141,10 +139,11 @@ fn apply_reply(
     }
     if job.is_withdrawal() {
         // Stores what blocked the waiter when it withdrew, so that its call can report the lock as busy.
-        withdrawal::note_blocker(context, owner, reply.blocker.as_deref(), sent);
+        let blocker = reply.blocker.as_deref().map(|busy| Sighting { busy: busy.clone(), at: sent });
+        context.table().waitlist.on_blocker(owner, blocker);
     }
     // Delivers the grants that the reply reports for this client's waiters.
-    grant::handle_reply_grants(context, keys, &reply, sent);
+    waitlist::handle_reply_grants(context, keys, &reply, sent);
     reply.body
 }
 
@@ -153,7 +152,8 @@ fn apply_reply(
 /// slow in each repeated release, because those are most frequent when the server is already behind.
 fn recheck_for_missed_grants(context: &Context, keys: &Keys) {
     if matches!(keys.kind(), Kind::Semaphore | Kind::RwLock | Kind::NumberedPermits) {
-        timers::recheck_within(context, &mut context.table(), keys, Duration::ZERO);
+        let conditions = waitlist::conditions(context, keys);
+        waitlist::transition(context, |waitlist| waitlist.recheck_within(keys, Duration::ZERO, &conditions));
     }
 }
 

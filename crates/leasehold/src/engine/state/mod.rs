@@ -1,13 +1,10 @@
 //! The data that the engine keeps for a client. Nothing here sends a request.
 
-mod callers;
 mod cleanup_queue;
 mod crowd;
 mod holders;
 mod lateness;
 mod limit;
-mod lost_races;
-mod pending;
 mod pending_releases;
 mod phase;
 mod record;
@@ -21,8 +18,7 @@ mod table;
 mod tests;
 mod tracked;
 mod usage;
-mod vacated;
-mod waiters;
+pub(super) mod waitlist;
 mod warning_limit;
 mod watches;
 
@@ -30,14 +26,13 @@ pub(super) use cleanup_queue::{CleanupQueue, HoldEnding, ReleaseJob, ReleaseKind
 pub(super) use crowd::{Crowd, Crowds, Message, Room, Unserved, UnservedCall, Weight};
 pub(super) use holders::HolderKey;
 pub(super) use lateness::Lateness;
-pub(super) use pending::{FullLease, Joined, PendingAcquire, Purpose, Stage, Win};
 pub(super) use pending_releases::PendingReleases;
 pub(crate) use record::Record;
 pub(super) use renewal_queue::MAX_BATCH;
 pub(super) use sighting::Sighting;
 pub(crate) use spawned::{Lifecycle, SpawnedTasks};
 pub(crate) use spec::Spec;
-pub(super) use table::{Due, Hold, OwnerState, Table};
+pub(super) use table::{Due, Hold, Table};
 pub(super) use tracked::TRACKING_DELAY;
 pub(super) use usage::Usage;
 pub(crate) use usage::{IfAbandoned, WorkKind};

@@ -1,33 +1,23 @@
 //! The table of a client's owners, and the indexes that are kept in step with it.
 //!
-//! A lock's `waiting` set has its waiters in `Stage::Waiting`, ordered by `position`. Waiters without a ticket sort
-//! last, so the range `..position(None, 0)` has exactly those with a ticket.
-//!
 //! The renewal queue finds a hold by its wake-up time. A change of that time must therefore also move the hold in the
 //! queue.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::task::Waker;
 
-use super::callers::Callers;
-use super::crowd::Crowd;
-use super::crowd::have_same_terms;
 use super::holders::{HolderKey, Holders};
-use super::pending::{PendingAcquire, Purpose, ServerResidue, Stage};
 use super::record::Record;
 use super::renewal_queue::{RenewalQueue, bucket_end};
 use super::spawned::Lifecycle;
 use super::spec::Spec;
 use super::tracked::Tracked;
-use super::vacated::VacatedTickets;
-use super::waiters::{AwaitedLock, Waiters, position};
-use crate::backend::api::{Renew, Ticket};
-use crate::base::{Clock, Keys, LostReason, Moment, metrics};
-use crate::lease::{self, Schedule, Step};
+use super::waitlist::Waitlist;
+use crate::backend::api::Renew;
+use crate::base::{Clock, LostReason, Moment, metrics};
+use crate::lease::{Schedule, Step};
 
 pub(crate) enum OwnerState {
-    Pending(Box<PendingAcquire>),
     Held(Box<Hold>),
     /// Another process may adopt the hold, under a new owner. Messages about this owner are ignored until its deadline,
     /// when it is released in case no process has adopted it.
@@ -74,10 +64,8 @@ pub(crate) struct Due {
 #[derive(Default)]
 pub(crate) struct Table {
     owners: BTreeMap<u64, OwnerState>,
-    /// The waiters of each lock in queue order, and the lock's recheck timer.
-    pub(crate) waiters: Waiters,
-    /// The tickets of calls that timed out at the head of a queue, kept so that the next call can resume there.
-    pub(crate) vacated: VacatedTickets,
+    /// The owners that are still acquiring. They are not in `owners`.
+    pub(crate) waitlist: Waitlist,
     /// The held and handed-off owners by wake-up time, so that the renewal task visits only those that are due.
     renewals: RenewalQueue,
     /// Finds the holds that an invalidation concerns.
@@ -100,16 +88,13 @@ impl Table {
         self.owners.get(&owner)
     }
 
-    pub(crate) fn pending(&mut self, owner: u64) -> Option<&mut PendingAcquire> {
-        if let OwnerState::Pending(pending) = self.owners.get_mut(&owner)? { Some(pending) } else { None }
+    /// Returns `true` if the owner has finished, and its release too.
+    pub(crate) fn is_finished(&self, owner: u64) -> bool {
+        self.waitlist.get(owner).is_none() && self.get(owner).is_none()
     }
 
     pub(crate) fn hold(&self, owner: u64) -> Option<&Hold> {
         if let OwnerState::Held(hold) = self.get(owner)? { Some(hold) } else { None }
-    }
-
-    pub(crate) fn owners_where(&self, filter: impl Fn(&OwnerState) -> bool) -> Vec<u64> {
-        self.owners.iter().filter(|(_, state)| filter(state)).map(|(owner, _)| *owner).collect()
     }
 
     pub(crate) fn held_records(&self) -> Vec<Arc<Record>> {
@@ -120,10 +105,6 @@ impl Table {
     pub(crate) fn remove(&mut self, owner: u64) -> Option<OwnerState> {
         let state = self.owners.remove(&owner)?;
         match &state {
-            OwnerState::Pending(pending) if pending.is_waiter() => {
-                let claim_time = lease::claim_time(pending.spec.lease);
-                self.waiters.remove(&pending.spec.keys, position(pending.ticket, owner), claim_time);
-            }
             OwnerState::Held(hold) => {
                 self.renewals.remove(hold.wake_at(), owner);
                 if hold.tracked {
@@ -133,208 +114,16 @@ impl Table {
                 metrics::hold_ended(&hold.record.class, &self.clock, hold.record.acquired_at);
             }
             OwnerState::HandedOff(record) => self.renewals.remove(record.deadline(), owner),
-            OwnerState::Pending(_) | OwnerState::Releasing => {}
+            OwnerState::Releasing => {}
         }
         Some(state)
     }
-
-    // Pending owners.
-
-    /// Adds a pending owner, and registers it with its lock if it is a waiter.
-    pub(crate) fn insert_pending(&mut self, owner: u64, pending: PendingAcquire) {
-        let is_waiter = pending.is_waiter();
-        self.owners.insert(owner, OwnerState::Pending(Box::new(pending)));
-        if is_waiter {
-            self.make_waiter(owner);
-        }
-    }
-
-    /// Returns the state of an owner while it is a delegate, and so until a call takes it over.
-    pub(crate) fn delegate(&mut self, owner: u64) -> Option<&mut PendingAcquire> {
-        self.pending(owner).filter(|pending| pending.crowd.is_some())
-    }
-
-    /// Returns a delegate of `crowd` that can repeat its request. The search starts at the end of the queue, because the
-    /// calls from before the crowd are at its head.
-    pub(crate) fn idle_delegate(&self, keys: &Keys, crowd: &Arc<Crowd>) -> Option<u64> {
-        let with_ticket = self.waiters.get(keys)?.waiting.range(..position(None, 0));
-        with_ticket.rev().map(|(_, owner)| *owner).find(|owner| {
-            let Some(OwnerState::Pending(pending)) = self.get(*owner) else { return false };
-            let is_of_crowd = pending.crowd.as_ref().is_some_and(|own| Arc::ptr_eq(own, crowd));
-            is_of_crowd && pending.is_queued() && pending.is_idle()
-        })
-    }
-
-    /// Recalls the waiters that have sent nothing, and have the terms of `spec`. Returns the wakers of their callers.
-    pub(crate) fn recall(&mut self, spec: &Spec) -> Vec<Waker> {
-        let Some(lock) = self.waiters.get(&spec.keys) else { return Vec::new() };
-        let without_ticket: Vec<u64> =
-            lock.waiting.range(position(None, 0)..).map(|(_, owner)| *owner).collect();
-        let mut wakers = Vec::new();
-        for owner in without_ticket {
-            let Some(pending) = self.pending(owner) else { continue };
-            if pending.is_new()
-                && pending.is_idle()
-                && pending.crowd.is_none()
-                && have_same_terms(&pending.spec, spec)
-            {
-                wakers.extend(pending.waker.take());
-                self.set_stage(owner, Stage::Recalled);
-            }
-        }
-        wakers
-    }
-
-    /// Registers a pending owner as a waiter for its lock. A second call changes nothing.
-    pub(crate) fn make_waiter(&mut self, owner: u64) {
-        let Some(OwnerState::Pending(pending)) = self.owners.get_mut(&owner) else { return };
-        let claim_time = lease::claim_time(pending.spec.lease);
-        self.waiters.insert(&pending.spec.keys, position(pending.ticket, owner), claim_time);
-        self.update_pending(owner, PendingAcquire::become_waiter);
-    }
-
-    /// Takes a waiter that has withdrawn or was recalled out of the lock's waiters. It gets no further grants or rechecks.
-    pub(crate) fn stop_waiting(&mut self, owner: u64) {
-        if self.pending(owner).is_some()
-            && let Some(OwnerState::Pending(pending)) = self.remove(owner)
-        {
-            self.insert_pending(owner, pending.into_try());
-        }
-    }
-
-    /// Returns `true` if one of this client's waiters has a place in the lock's queue.
-    pub(crate) fn has_queued_waiters(&self, keys: &Keys) -> bool {
-        self.waiters.get(keys).is_some_and(|lock| lock.waiting.range(..position(None, 0)).next().is_some())
-    }
-
-    /// Sets the stage of a pending owner, without waking its caller. Does nothing for any other owner.
-    pub(crate) fn set_stage(&mut self, owner: u64, stage: Stage) {
-        self.update_pending(owner, |pending| pending.stage = stage);
-    }
-
-    pub(crate) fn set_ticket(&mut self, owner: u64, ticket: Ticket) {
-        self.update_pending(owner, |pending| pending.ticket = Some(ticket));
-    }
-
-    /// Records that a barrier party was still queued at the server's `time`. Its later requests carry that time,
-    /// because the server remembers a pass for only a minute, and fails a missing party that was last seen before that.
-    /// Only the client's first party is rechecked, but parties pass in ticket order, so none of the others has passed
-    /// either.
-    pub(crate) fn confirm_queued(&mut self, keys: &Keys, owner: u64, time: u64) {
-        // If `owner` is not the client's first party, the reply proves nothing about the earlier ones, so only `owner`
-        // is updated. A party without a ticket is skipped, because it is not known to have joined the queue.
-        let lock = self.waiters.get(keys).filter(|lock| lock.waiting().next() == Some(owner));
-        for owner in lock.into_iter().flat_map(AwaitedLock::waiting).chain([owner]) {
-            if let Some(OwnerState::Pending(pending)) = self.owners.get_mut(&owner)
-                && pending.ticket.is_some()
-            {
-                pending.queued_at = time;
-            }
-        }
-    }
-
-    /// Changes a pending owner's stage or ticket, and updates its position among the lock's waiters.
-    fn update_pending(&mut self, owner: u64, update: impl FnOnce(&mut PendingAcquire)) {
-        let Some(OwnerState::Pending(pending)) = self.owners.get_mut(&owner) else { return };
-        let old_position = position(pending.ticket, owner);
-        update(pending);
-        if pending.is_waiter()
-            && let Some(lock) = self.waiters.get_mut(&pending.spec.keys)
-        {
-            lock.waiting.remove(&old_position);
-            match pending.stage {
-                Stage::Waiting => _ = lock.waiting.insert(position(pending.ticket, owner)),
-                Stage::Won(win) if win.is_hold() => {
-                    lock.callers.note_grant(self.clock.now() + lease::claim_time(pending.spec.lease) / 2);
-                }
-                _ => {}
-            }
-        }
-    }
-
-    /// Returns the first idle waiter with a ticket, of a lock whose recheck is due. The lock's timer is reset to
-    /// `fallback`. A lock whose callers have stalled is skipped, and their wakers are added to `wakers`.
-    pub(crate) fn next_recheck(
-        &mut self,
-        now: Moment,
-        fallback: Moment,
-        wakers: &mut Vec<Waker>,
-    ) -> Option<u64> {
-        loop {
-            // A lock without a ready waiter is skipped until `fallback`. A waiter without a ticket is not ready,
-            // because its own caller is still joining the queue.
-            let keys = self.waiters.pop_due(now, fallback)?;
-            let lock = self.waiters.get_mut(&keys)?;
-            if lock.callers.detect_stall(now) {
-                for owner in lock.waiting() {
-                    if let Some(OwnerState::Pending(pending)) = self.owners.get_mut(&owner) {
-                        wakers.extend(pending.waker.take());
-                    }
-                }
-            }
-            if lock.callers == Callers::Stalled {
-                continue;
-            }
-            let is_ready = |owner: &u64| match self.get(*owner) {
-                Some(OwnerState::Pending(pending)) => pending.is_idle() && pending.ticket.is_some(),
-                _ => false,
-            };
-            if let Some(owner) = self.waiters.get(&keys)?.waiting().find(is_ready) {
-                return Some(owner);
-            }
-        }
-    }
-
-    /// Returns the next waiter that must rejoin this lock's queue, or else its probe. Waiters that have
-    /// left or are not idle are dropped from the list. The latter have a result, or a request in flight that can queue
-    /// them.
-    pub(crate) fn next_requeue(&mut self, keys: &Keys) -> Option<u64> {
-        loop {
-            let lock = self.waiters.get_mut(keys)?;
-            let owner = lock.requeue.pop().or_else(|| lock.probe.take())?;
-            if self.pending(owner).is_some_and(|pending| pending.is_idle()) {
-                return Some(owner);
-            }
-        }
-    }
-
-    /// Schedules a request for the first queued waiter behind `ticket`. If the server has removed that waiter, the reply
-    /// starts a requeue. Returns whether a request was scheduled.
-    pub(crate) fn probe_waiter_after(&mut self, keys: &Keys, ticket: Ticket) -> bool {
-        let Some(lock) = self.waiters.get(keys) else { return false };
-        let is_queued = |owner: &u64| matches!(self.get(*owner), Some(OwnerState::Pending(pending)) if pending.is_queued());
-        let later = lock.waiting.range(position(Some(ticket), u64::MAX)..);
-        let next = later.map(|(_, owner)| *owner).find(is_queued);
-        self.waiters.get_mut(keys).zip(next).map(|(lock, owner)| lock.probe = Some(owner)).is_some()
-    }
-
-    /// Marks the outcome of all rechecks in flight as unknown, after the recheck task has panicked. Returns the
-    /// wakers of their waiters.
-    pub(crate) fn abandon_rechecks(&mut self) -> Vec<Waker> {
-        let mut wakers = Vec::new();
-        for state in self.owners.values_mut() {
-            let OwnerState::Pending(pending) = state else { continue };
-            if pending.in_flight == Some(Purpose::Recheck) {
-                pending.in_flight = None;
-                // The recheck may still reach the server, so the owner's release must leave a tombstone.
-                pending.residue = ServerResidue::Unknown;
-                if let Some(lock) = self.waiters.get_mut(&pending.spec.keys) {
-                    // The lost reply may have reported that the server has lost the queue. With this flag, the lock's
-                    // other waiters rejoin it after the next reply that queues a waiter.
-                    lock.queue_uncertain = true;
-                }
-                wakers.extend(pending.waker.take());
-            }
-        }
-        wakers
-    }
-
-    // Holds.
 
     /// Makes an owner a holder. Returns `true` if its first renewal is due before the renewal task wakes.
     pub(crate) fn insert_hold(&mut self, hold: Hold) -> bool {
         let owner = hold.record.owner.count;
         let due = hold.wake_at();
+        self.waitlist.remove(owner);
         self.remove(owner);
         self.holders.insert(hold.holder);
         metrics::hold_started(&hold.record.class);
@@ -446,7 +235,7 @@ impl Table {
                     self.renewals.insert(hold.wake_at(), *owner);
                 }
                 OwnerState::HandedOff(record) => self.renewals.insert(record.deadline(), *owner),
-                OwnerState::Pending(_) | OwnerState::Releasing => {}
+                OwnerState::Releasing => {}
             }
         }
     }

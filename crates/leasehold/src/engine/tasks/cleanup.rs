@@ -14,8 +14,8 @@ use tokio_util::sync::CancellationToken;
 use super::release_attempt::{ActiveJob, Next, attempt, report_failure};
 use crate::base::panic;
 use crate::engine::context::Context;
-use crate::engine::events::withdrawal;
-use crate::engine::state::{OwnerState, ReleaseJob};
+use crate::engine::events::waitlist;
+use crate::engine::state::{Lifecycle, ReleaseJob};
 
 /// The most releases in flight. A low limit would make releasing many locks on a distant server slow.
 const MAX_IN_FLIGHT: usize = 1_024;
@@ -55,9 +55,9 @@ pub(crate) async fn run(
             Some(job) = jobs.recv() => unsent.push(context, ActiveJob::new(context, job)),
             () = stop.cancelled(), if !stopping => {
                 // Delegates outlive their calls, and their releases must be queued before the channel closes.
-                let delegates = context.table().owners_where(|state| matches!(state, OwnerState::Pending(_)));
+                let delegates = context.table().waitlist.refused_by(Lifecycle::Closed);
                 for owner in delegates {
-                    withdrawal::cancel(context, owner);
+                    waitlist::transition(context, |waitlist| waitlist.cancel(context.owner_id(owner)));
                 }
                 // Jobs that are already queued are still received. Later ones are left to expire.
                 jobs.close();

@@ -6,7 +6,6 @@
 
 use std::future::pending;
 use std::sync::Arc;
-use std::task::Waker;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -20,9 +19,11 @@ use tracing::debug;
 use super::recheck::recheck;
 use crate::base::panic;
 use crate::engine::context::Context;
-use crate::engine::ops::acquisition::Acquisition;
-use crate::engine::ops::queue::wait_for_turn;
-use crate::engine::state::{Crowd, Message, Spec, Win};
+use crate::engine::events::waitlist;
+use crate::engine::ops::acquire::acquisition::Acquisition;
+use crate::engine::ops::acquire::wait::wait_for_turn;
+use crate::engine::state::waitlist::{PendingAcquire, Turn, Win};
+use crate::engine::state::{Crowd, Message, Spec};
 use crate::lease;
 use crate::types::{ClientHolder, ErrorKind};
 
@@ -93,13 +94,12 @@ async fn serve(served: Served<'_>) {
         // Moves the calls that are still waiting for room in the window to the crowd. Most would only join the server's
         // queue to leave it again.
         if !delegates.is_empty() && !std::mem::replace(&mut has_recalled, true) {
-            let wakers = context.table().recall(&spec);
-            wakers.into_iter().for_each(Waker::wake);
+            waitlist::transition(context, |waitlist| waitlist.recall(&spec));
         }
         // Without an idle delegate, one has a request in flight, whose reply serves as well.
         if needs_reply
             && shared_recheck.is_empty()
-            && let Some(owner) = context.table().idle_delegate(&spec.keys, crowd)
+            && let Some(owner) = context.table().waitlist.idle_delegate(&spec.keys, crowd)
         {
             shared_recheck.push(join(recheck(context, owner), sleep(MIN_REQUEST_INTERVAL)));
         }
@@ -116,7 +116,8 @@ async fn serve(served: Served<'_>) {
 
 /// Waits for one turn, and gives it to a call. Returning releases whatever no call has taken.
 async fn delegate(context: &Context, crowd: &Arc<Crowd>, spec: Arc<Spec>, is_only: bool) -> Next {
-    let Ok(mut delegate) = Acquisition::delegate(context, &spec, crowd) else { return Next::End };
+    let pending = PendingAcquire::delegate(spec.clone(), crowd.clone());
+    let Ok(mut delegate) = Acquisition::with_state(context, &spec, pending) else { return Next::End };
     if is_only {
         // All calls of the crowd depend on this request. Further delegates take turns with the client's other names.
         delegate.precede_new_calls();
@@ -126,13 +127,13 @@ async fn delegate(context: &Context, crowd: &Arc<Crowd>, spec: Arc<Spec>, is_onl
     let turn = tokio::select! {
         biased;
         turn = wait_for_turn(&mut delegate, None, &mut retry) => turn,
-        () = until_it_blocks_others(context, crowd, &spec) => Ok(None),
+        () = until_it_blocks_others(context, crowd, &spec) => Ok(Turn::Withdrawn),
     };
     crowd.state().remove_delegate();
     crowd.wake_task.notify_one();
     crowd.news.notify_waiters();
     match turn {
-        Ok(Some(win)) => {
+        Ok(Turn::Won(win)) => {
             let found_room = matches!(win, Win::Acquired(_));
             let round_trip = context.backend.status(&spec.keys).round_trip;
             crowd.state().note_turn(found_room, context.now().since(started), round_trip);
@@ -140,7 +141,7 @@ async fn delegate(context: &Context, crowd: &Arc<Crowd>, spec: Arc<Spec>, is_onl
             // A free lock with no further calls is no longer overloaded.
             if found_room && crowd.state().is_empty() { Next::End } else { next }
         }
-        Ok(None) => Next::Continue,
+        Ok(Turn::Withdrawn | Turn::Recalled) => Next::Continue,
         Err(error) if error.kind() == ErrorKind::QueueFull => refuse_call(context, crowd),
         // Each call gets this permanent error from its own request.
         Err(_) => Next::End,

@@ -8,7 +8,7 @@ use tracing::{debug, warn};
 use crate::backend::api::{BackendError, ReleaseReply};
 use crate::base::Outcome;
 use crate::engine::context::Context;
-use crate::engine::events::withdrawal;
+use crate::engine::events::waitlist;
 use crate::engine::ops::release::{outcome, report_late_loss, send_release};
 use crate::engine::state::{HoldEnding, ReleaseJob, ReleaseKind};
 
@@ -140,7 +140,9 @@ impl Drop for ActiveJob<'_> {
     fn drop(&mut self) {
         if self.job.is_withdrawal() {
             // Wakes the caller that waits for the withdrawal.
-            withdrawal::finish(self.context, self.job.owner.count, self.left_queue);
+            waitlist::transition(self.context, |waitlist| {
+                waitlist.on_withdrawn(self.job.owner.count, self.left_queue)
+            });
         } else {
             // Removes the entry that made the client ignore messages about this owner during its release.
             self.context.table().end_release(self.job.owner.count);

@@ -21,9 +21,9 @@ use tokio_util::sync::CancellationToken;
 use crate::backend::api::{BackendError, Observation, Observe};
 use crate::base::{Keys, Moment};
 use crate::engine::context::Context;
-use crate::engine::events::timers::{FIRST_WAITER_DELAY, MAX_INTERVAL, MIN_INTERVAL};
 use crate::engine::ops::retry::{may_retry, send_with_retries};
 use crate::engine::state::Read;
+use crate::engine::state::waitlist::{FIRST_WAITER_DELAY, MAX_INTERVAL, MIN_INTERVAL};
 use crate::types::{Phase, Remaining, Seen};
 
 /// The most locks in one request.

@@ -1,6 +1,6 @@
 //! The calls that wait in the client for one hot lock, and what their delegates have learned about it.
 //!
-//! `ops/local_wait` is the calls' side, and `tasks/delegates` the delegates' side.
+//! `ops/acquire/local_wait` is the calls' side, and `tasks/delegates` the delegates' side.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -25,24 +25,17 @@ pub(super) fn take_ticket(acquisition: &Acquisition<'_>) -> bool {
     if !is_large || spec.max_waiters > 0 {
         return false;
     }
-    let mut table = context.table();
-    // `vacated` keeps one ticket for each lock and share, for a limited time.
-    let Some(ticket) = table.vacated.take(spec, context.now()) else { return false };
-    table.set_ticket(owner.count, ticket);
-    true
+    context.table().waitlist.inherit_ticket(owner.count, context.now()).is_some()
 }
 
 /// Keeps the ticket of a call that ends with `busy`, if it was at the head of the queue and smaller holds blocked it.
 /// The caller skips this if the ticket was inherited, so that a ticket is inherited only once.
 pub(super) fn leave_ticket(acquisition: &Acquisition<'_>, busy: &Busy) {
-    let Acquisition { context, spec, owner, .. } = *acquisition;
+    let Acquisition { context, owner, .. } = *acquisition;
     // Places count from one. `has_smaller_holders` means that the withdrawal found the holds to be smaller, on average,
     // than this request. Only a large request can have such holders.
     if busy.place() != Some(1) || !busy.has_smaller_holders {
         return;
     }
-    let mut table = context.table();
-    if let Some(ticket) = table.pending(owner.count).and_then(|pending| pending.ticket) {
-        table.vacated.insert(spec, ticket, context.now());
-    }
+    context.table().waitlist.vacate_ticket(owner.count, context.now());
 }

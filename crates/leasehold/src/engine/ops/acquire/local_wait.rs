@@ -9,12 +9,13 @@ use tokio::sync::oneshot;
 
 use super::acquisition::Acquisition;
 use super::busy::MAX_AGE_OF_BUSY;
-use super::queue::Progress;
-use super::time_limit::TimeLimit;
+use super::progress::Progress;
 use crate::backend::api::Delivery;
 use crate::base::{Arrival, Moment};
 use crate::engine::context::Context;
-use crate::engine::state::{Crowd, FullLease, Message, Room, Sighting, Spec, UnservedCall, Win};
+use crate::engine::ops::time_limit::TimeLimit;
+use crate::engine::state::waitlist::{FullLease, Win};
+use crate::engine::state::{Crowd, Message, Room, Sighting, Spec, UnservedCall};
 use crate::lease::{GrantSource, GrantedLease};
 use crate::types::{Busy, Error, Phase, Remaining};
 
@@ -170,7 +171,7 @@ async fn until_busy_at_limit(acquisition: &Acquisition<'_>, crowd: &Crowd) -> Bu
         let error = crowd.state().status().error.clone();
         if let Some(mut error) = error {
             error.may_have_run = false;
-            let _ = acquisition.with_pending(|pending| pending.error = Some(error));
+            let _ = acquisition.note_error(*error);
         }
         crowd.ask_for_reply();
         news.await;
@@ -194,7 +195,7 @@ fn busy_at(context: &Context, crowd: &Crowd, spec: &Spec, started: Moment, at: M
     let status = context.backend.status(&spec.keys);
     let may_have_missed_grant = || {
         status.delivery != Delivery::Push
-            || context.table().waiters.get(&spec.keys).is_some_and(|lock| lock.is_stale(seen_at))
+            || context.table().waitlist.locks().get(&spec.keys).is_some_and(|lock| lock.is_stale(seen_at))
     };
     let is_blocked = now < blocked_until && is_recent(status.answered_at) && !may_have_missed_grant();
     let remaining = Remaining::For(lease.saturating_sub(now.since(seen_at)));
@@ -217,7 +218,8 @@ async fn confirm_busy(acquisition: &mut Acquisition<'_>, crowd: &Crowd, busy: Bu
 fn refuse(acquisition: &Acquisition<'_>, crowd: &Crowd, busy: Busy) -> Result<Error, Error> {
     let busy = Busy { queue_full: true, place: None, ..busy };
     let sighting = Sighting { busy, at: acquisition.context.now() };
-    acquisition.with_pending(|pending| pending.sighting = Some(Box::new(sighting)))?;
+    acquisition.context.table().waitlist.on_blocker(acquisition.owner, Some(sighting));
+    acquisition.read(|_| ())?;
     let weight = crowd.state().weight();
     Ok(acquisition.queue_full_error(weight))
 }

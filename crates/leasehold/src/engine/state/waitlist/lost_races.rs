@@ -24,7 +24,7 @@ const BURST_REQUESTS: u32 = 500;
 const LATER_WAITER_PERIOD: u32 = 4;
 
 #[derive(Debug, Default)]
-pub(crate) struct LostRaces {
+pub(super) struct LostRaces {
     /// When the current series of changes began, or when its latest burst ends. During a burst, this is in the future.
     since: Moment,
     /// When the latest change was reported, which decides whether the next one continues the series.
@@ -37,7 +37,7 @@ pub(crate) struct LostRaces {
 
 impl LostRaces {
     /// Records that another library has changed the lock, and starts a burst if the series has lasted long enough.
-    pub(crate) fn record_change(&mut self, now: Moment) {
+    pub(super) fn record_change(&mut self, now: Moment) {
         if self.last_change.replace(now).is_none_or(|last| now.since(last) > MAX_PAUSE) {
             // This is the first change, or the first after a pause, so a new series begins.
             self.since = now;
@@ -52,7 +52,7 @@ impl LostRaces {
     }
 
     /// Returns whether to send the next request without a pause, and counts it.
-    pub(crate) fn continue_burst(&mut self, now: Moment, first_in_queue: bool) -> bool {
+    pub(super) fn continue_burst(&mut self, now: Moment, first_in_queue: bool) -> bool {
         let takes_part = first_in_queue || self.bursts.is_multiple_of(LATER_WAITER_PERIOD);
         // A burst lasts until `since`, or until its requests are used up.
         let continues = takes_part && now < self.since && self.requests_left > 0;

@@ -5,7 +5,8 @@ use tracing::debug;
 use super::acquisition::{Accepted, Acquisition, NewHold, NextRequest};
 use crate::backend::api::{Backend, BackendError, BackendErrorKind, Ownership};
 use crate::base::{Kind, Moment};
-use crate::engine::state::{FullLease, Spec, Win};
+use crate::engine::state::Spec;
+use crate::engine::state::waitlist::{FullLease, Win};
 use crate::lease::{self, EarlyStart, GrantedLease};
 use crate::types::{Error, Phase};
 
@@ -50,12 +51,10 @@ fn early_start(
         return None;
     }
     let now = context.now();
-    let claim_time = lease::claim_time(spec.lease);
     // The margin is subtracted from the deadline, to allow for late timers.
     let margin = context.margin(now);
     // `None` if the anchors give no safe deadline, or if less than half of the claim time is left.
-    let start =
-        context.table().waiters.get_mut(&spec.keys)?.anchors.early_start(grant, claim_time, now, margin)?;
+    let start = context.table().waitlist.early_start(spec, grant, now, margin)?;
     // The claim's reply must arrive before the deadline, or the work would start only to be stopped. It needs one round
     // trip, and the other two are a margin.
     let round_trip = context.backend.status(&spec.keys).round_trip;
@@ -88,13 +87,12 @@ async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Acc
             return Err(acquisition.error(error));
         } else if error.kind == BackendErrorKind::Unacknowledged {
             // The replicas did not acknowledge the claim, so a failover could lose the hold. The caller releases it.
-            // Here and below, the error is stored so that a call that reaches its time limit can report it.
-            acquisition.with_pending(|pending| pending.error = Some(Box::new(error)))?;
+            acquisition.note_error(error)?;
             return Ok(Accepted::Unusable);
         }
         let delay = context.retry_delay(retry);
         if context.now() + delay >= expires {
-            acquisition.with_pending(|pending| pending.error = Some(Box::new(error)))?;
+            acquisition.note_error(error)?;
             // The next acquire request shows whether the claim took effect.
             return Ok(Accepted::Unconfirmed);
         }

@@ -8,13 +8,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::acquisition::{Acquired, Acquisition};
-use super::queue::{OnWait, Progress, recover, wait_for_turn};
-use super::release::send_release;
-use super::retry::may_retry;
-use super::time_limit::Patience;
+use super::progress::{OnWait, Progress};
+use super::wait::{recover, wait_for_turn};
 use crate::base::{Kind, Moment};
 use crate::engine::context::Context;
-use crate::engine::state::{Purpose, ReleaseJob, Spec, Stage, Win};
+use crate::engine::ops::release::send_release;
+use crate::engine::ops::retry::may_retry;
+use crate::engine::ops::time_limit::Patience;
+use crate::engine::state::waitlist::{Failure, PendingAcquire, Purpose, Stage, Turn, Win};
+use crate::engine::state::{ReleaseJob, Spec};
 use crate::types::Error;
 
 /// How long the next holder may have had a quorum lock when a caller learns that it has passed. A hold that has expired
@@ -44,7 +46,9 @@ pub(crate) async fn pass(
             return Box::pin(pass_now(&mut acquisition)).await;
         }
         let mut retry = 0;
-        while let Some(win) = wait_for_turn(&mut acquisition, progress.as_deref_mut(), &mut retry).await? {
+        while let Turn::Won(win) =
+            wait_for_turn(&mut acquisition, progress.as_deref_mut(), &mut retry).await?
+        {
             if Box::pin(confirm_pass(&mut acquisition, started, &mut retry)).await? {
                 return finish(&acquisition, win).await;
             }
@@ -76,7 +80,7 @@ async fn confirm_pass(
 ) -> Result<bool, Error> {
     let Acquisition { context, spec, .. } = *acquisition;
     // The quorum itself checks a caller that passes without having queued.
-    if acquisition.with_pending(|pending| pending.ticket.is_none())? {
+    if !acquisition.read(PendingAcquire::has_ticket)? {
         return Ok(true);
     }
     let max_age_at_pass = context.now().since(started).min(MAX_AGE_OF_NEXT_HOLD);
@@ -95,7 +99,7 @@ async fn confirm_pass(
     // The old ticket would pass again at once.
     acquisition.restart_without_ticket()?;
     if let Some(error) = error {
-        recover(acquisition, Stage::Failed(error), retry).await?;
+        recover(acquisition, Failure::Request(error), retry).await?;
     }
     Ok(false)
 }
@@ -113,19 +117,21 @@ async fn pass_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired<()>, Err
     loop {
         acquisition.send(purpose).await;
         match acquisition.stage()? {
-            Stage::Won(win) => return finish(acquisition, win).await,
+            Stage::Ready(Ok(Turn::Won(win))) => return finish(acquisition, win).await,
             // The reply did not let the caller pass.
-            Stage::Waiting => {
+            Stage::Waiting | Stage::Withdrawing | Stage::Ready(Ok(Turn::Withdrawn | Turn::Recalled)) => {
                 let busy = acquisition.busy().ok_or_else(|| acquisition.no_reply_error())?;
                 return acquisition.confirm_busy(busy).await;
             }
-            Stage::Failed(error) if !may_retry(retry) => return Err(acquisition.error(error)),
-            Stage::Tombstoned => {
+            Stage::Ready(Err(Failure::Request(error))) if !may_retry(retry) => {
+                return Err(acquisition.error(error));
+            }
+            Stage::Ready(Err(Failure::Tombstoned)) => {
                 acquisition.count_tombstone()?;
-                recover(acquisition, Stage::Tombstoned, &mut retry).await?;
+                recover(acquisition, Failure::Tombstoned, &mut retry).await?;
             }
             // Backs off after a temporary error, or fails.
-            stage => recover(acquisition, stage, &mut retry).await?,
+            Stage::Ready(Err(failure)) => recover(acquisition, failure, &mut retry).await?,
         }
     }
 }
@@ -137,7 +143,7 @@ async fn pass_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired<()>, Err
 async fn finish(acquisition: &Acquisition<'_>, win: Win) -> Result<Acquired<()>, Error> {
     let Acquisition { context, spec, owner, .. } = *acquisition;
     // True if one of the owner's requests may still reach the server after the release.
-    let needs_tombstone = acquisition.with_pending(|pending| pending.needs_tombstone())?;
+    let needs_tombstone = acquisition.read(PendingAcquire::needs_tombstone)?;
     // `is_hold` means that the server has stored a hold for this owner, which is the exception described above.
     if spec.keys.kind() == Kind::Lock && win.is_hold() {
         let job = ReleaseJob { tombstone: needs_tombstone, ..ReleaseJob::for_unused_win(&spec.keys, owner) };

@@ -7,13 +7,12 @@ use std::sync::Arc;
 use std::task::Waker;
 use std::time::Duration;
 
-use super::cleanup_queue::{ReleaseJob, ReleaseKind};
-use super::crowd::Crowd;
-use super::crowd::Weight;
-use super::sighting::Sighting;
-use super::spec::Spec;
-use crate::backend::api::{BackendError, LastContact, Ticket};
+use crate::backend::api::{BackendError, BackendErrorKind, LastContact, Ticket};
 use crate::base::{Moment, OwnerId};
+use crate::engine::state::cleanup_queue::{ReleaseJob, ReleaseKind};
+use crate::engine::state::crowd::{Crowd, Weight};
+use crate::engine::state::sighting::Sighting;
+use crate::engine::state::spec::Spec;
 use crate::lease::GrantedLease;
 use crate::types::{Busy, Holder};
 
@@ -23,39 +22,39 @@ const MAX_FORMER_OWNERS: usize = 16;
 /// An owner that is acquiring a lock.
 pub(crate) struct PendingAcquire {
     /// The lock and the options of the call.
-    pub(crate) spec: Arc<Spec>,
+    pub(super) spec: Arc<Spec>,
     membership: Membership,
-    pub(crate) stage: Stage,
+    pub(super) stage: Stage,
     /// Sent with each request to join the queue, so that the waiter keeps its position. `None` until it has one.
-    pub(crate) ticket: Option<Ticket>,
+    pub(super) ticket: Option<Ticket>,
     /// The request that has no result yet. An owner has at most one.
-    pub(crate) in_flight: Option<Purpose>,
+    pub(super) in_flight: Option<Purpose>,
     pub(super) residue: ServerResidue,
     /// When the current request was first sent, which is the earliest time at which its lease can have begun. Kept
     /// across retries while its outcome is unknown.
     first_sent: Option<Moment>,
     /// The latest server time at which a party is known to have been queued, or zero. Used by `last_contact`.
-    pub(crate) queued_at: u64,
+    pub(super) queued_at: u64,
     /// When the first request with an unknown outcome was sent, or `Moment::NEVER`. Used by `last_contact`.
     unanswered_since: Moment,
     /// The token of the latest grant, used to ignore duplicate messages.
-    pub(crate) granted_token: Option<u64>,
+    pub(super) granted_token: Option<u64>,
     /// Wakes the caller's task when another task has produced a result for it.
-    pub(crate) waker: Option<Waker>,
+    pub(super) waker: Option<Waker>,
     /// The latest information about the holder, which the call reports if it ends without the lock.
-    pub(crate) sighting: Option<Box<Sighting>>,
+    pub(super) sighting: Option<Box<Sighting>>,
     /// The numbers of the owners that this call has used before, latest first. Their holds may not be released yet.
     former_owners: Box<[u64]>,
     /// Whether to store a sighting while queued. Most waiters never read it, and there may be many of them.
-    pub(crate) wants_busy: bool,
+    pub(super) wants_busy: bool,
     /// The error of the latest request, if it failed. A call that times out reports it instead of a busy lock.
-    pub(crate) error: Option<Box<BackendError>>,
+    pub(super) error: Option<Box<BackendError>>,
     /// Set while the owner is a delegate, which waits for the calls of this crowd.
-    pub(crate) crowd: Option<Arc<Crowd>>,
+    pub(super) crowd: Option<Arc<Crowd>>,
     /// What the call found when it joined the queue, which shows the load if it gives up.
-    pub(crate) joined: Option<Joined>,
+    pub(super) joined: Option<Joined>,
     /// The call is a part of spawned work, so it continues while a closing client waits for that work.
-    pub(crate) is_spawned_work: bool,
+    pub(super) is_spawned_work: bool,
 }
 
 /// The queue at the time when a call joined it.
@@ -121,21 +120,41 @@ pub(super) enum ServerResidue {
     Unknown,
 }
 
-/// The progress of a pending acquisition. Every stage except `Waiting` and `Withdrawing` needs action from the
-/// caller's task.
+/// How a request has ended that is not an acquire request, such as an adoption.
+#[derive(Clone, Copy)]
+pub(crate) enum RequestEnd<'a> {
+    Applied,
+    /// The server has written nothing.
+    Rejected,
+    Failed(&'a BackendError),
+}
+
+/// The progress of a pending acquisition.
 #[derive(Debug, Clone)]
 pub(crate) enum Stage {
     /// There is no result yet.
     Waiting,
-    Won(Win),
-    /// The owner was still waiting for room in the window when its lock got a crowd. The call waits in that crowd instead.
-    Recalled,
     /// The time limit has passed, but a grant is still accepted until the server replies to the withdrawal.
     Withdrawing,
+    /// The caller's task must handle this result.
+    Ready(Result<Turn, Failure>),
+}
+
+/// What ends a wait in the server's queue.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Turn {
+    Won(Win),
     /// The time limit has passed without a grant.
     Withdrawn,
-    /// A request failed, and the recheck task will not retry it.
-    Failed(BackendError),
+    /// The owner was still waiting for room in the window when its lock got a crowd. The call waits in that crowd instead.
+    Recalled,
+}
+
+/// Why a request has neither acquired the lock nor queued the owner.
+#[derive(Debug, Clone)]
+pub(crate) enum Failure {
+    /// The request failed, and the recheck task will not retry it.
+    Request(BackendError),
     /// The server has a tombstone for this owner, so it can never acquire the lock. At a barrier, this means instead
     /// that the server no longer knows whether the owner has passed, because it remembers a pass for only a minute.
     Tombstoned,
@@ -203,6 +222,15 @@ impl PendingAcquire {
         }
     }
 
+    /// Returns an owner that does not store who holds the lock while it is queued.
+    pub(crate) fn without_sightings(spec: Arc<Spec>) -> Self {
+        Self { wants_busy: false, ..Self::new(spec) }
+    }
+
+    pub(crate) fn delegate(spec: Arc<Spec>, crowd: Arc<Crowd>) -> Self {
+        Self { crowd: Some(crowd), ..Self::new(spec) }
+    }
+
     /// Returns the state of a new owner that replaces this one, whose number is `owner`. It remains a waiter with the same
     /// ticket, and keeps the latest holder and error in case the caller times out before the next reply.
     pub(crate) fn successor(&self, owner: u64) -> Self {
@@ -221,6 +249,10 @@ impl PendingAcquire {
         }
     }
 
+    pub(crate) fn without_ticket(self) -> Self {
+        Self { ticket: None, ..self }
+    }
+
     /// Returns the state with which a waiter that has reached its time limit tries the lock once more.
     pub(super) fn into_try(self) -> Self {
         // The owner is still queued if its withdrawal has failed. `Known` becomes `Unknown`, because `wrote_nothing`
@@ -230,8 +262,48 @@ impl PendingAcquire {
         Self { residue, former_owners, joined, is_spawned_work, ..Self::new(spec) }
     }
 
+    pub(crate) fn spec(&self) -> &Arc<Spec> {
+        &self.spec
+    }
+
+    pub(crate) fn stage(&self) -> &Stage {
+        &self.stage
+    }
+
+    pub(crate) fn is_waiting(&self) -> bool {
+        matches!(self.stage, Stage::Waiting)
+    }
+
+    pub(crate) fn win(&self) -> Option<Win> {
+        if let Stage::Ready(Ok(Turn::Won(win))) = self.stage { Some(win) } else { None }
+    }
+
+    pub(crate) fn has_ticket(&self) -> bool {
+        self.ticket.is_some()
+    }
+
+    pub(crate) fn has_request_in_flight(&self) -> bool {
+        self.in_flight.is_some()
+    }
+
+    pub(crate) fn is_delegate(&self) -> bool {
+        self.crowd.is_some()
+    }
+
+    pub(crate) fn joined(&self) -> Option<Joined> {
+        self.joined
+    }
+
+    pub(crate) fn sighting(&self) -> Option<&Sighting> {
+        self.sighting.as_deref()
+    }
+
+    pub(crate) fn error(&self) -> Option<&BackendError> {
+        self.error.as_deref()
+    }
+
     /// Whether the owner is in the queue or about to join it. Only then can a grant be meant for it.
-    pub(crate) fn is_waiter(&self) -> bool {
+    pub(super) fn is_waiter(&self) -> bool {
         self.membership != Membership::Outside
     }
 
@@ -240,7 +312,6 @@ impl PendingAcquire {
         self.membership == Membership::Queued
     }
 
-    /// Only the table calls this, because it also has to index the waiter.
     pub(super) fn become_waiter(&mut self) {
         if !self.is_waiter() {
             self.membership = Membership::Waiter;
@@ -248,7 +319,7 @@ impl PendingAcquire {
     }
 
     /// Records whether the server has the owner in its queue. The owner must already be a waiter.
-    pub(crate) fn set_queued(&mut self, is_queued: bool) {
+    pub(super) fn set_queued(&mut self, is_queued: bool) {
         self.membership = if is_queued { Membership::Queued } else { Membership::Waiter };
     }
 
@@ -262,7 +333,7 @@ impl PendingAcquire {
     /// Every `Busy` that a call reports is built here. A call does not block itself, so a reply that names one of its own
     /// owners leaves it without a sighting. That can be a grant that has crossed a withdrawal, or a hold or a vote whose
     /// release has not arrived.
-    pub(crate) fn note_busy(&mut self, owner: OwnerId, busy: Busy, sent: Moment) {
+    pub(super) fn note_busy(&mut self, owner: OwnerId, busy: Busy, sent: Moment) {
         let holder = busy.holder().and_then(Holder::client).and_then(|holder| holder.owner().parse().ok());
         let is_own = holder.is_some_and(|OwnerId { client, count }| {
             client == owner.client && (count == owner.count || self.former_owners.contains(&count))
@@ -272,7 +343,7 @@ impl PendingAcquire {
     }
 
     /// If this owner is a delegate, tells its crowd the result of its latest request, and returns that crowd.
-    pub(crate) fn report_to_crowd(&self, has_joined: bool) -> Option<Arc<Crowd>> {
+    pub(super) fn report_to_crowd(&self, has_joined: bool) -> Option<Arc<Crowd>> {
         let crowd = self.crowd.as_ref()?;
         let mut state = crowd.state();
         state.note_result(self.error.clone());
@@ -288,15 +359,14 @@ impl PendingAcquire {
     }
 
     /// Returns `true` if a withdrawal is useful, because the server may make a grant just as the owner leaves. That
-    /// requires an owner that has no result, is queued, and asks for a hold. After a failed request, the server is not
+    /// requires an owner that is queued and asks for a hold. After a failed request, the server is not
     /// expected to answer a withdrawal either.
-    pub(crate) fn can_withdraw(&self) -> bool {
-        let is_waiting = matches!(self.stage, Stage::Waiting);
-        is_waiting && self.is_queued() && self.error.is_none() && self.spec.share.is_hold()
+    pub(super) fn can_withdraw(&self) -> bool {
+        self.is_queued() && self.error.is_none() && self.spec.share.is_hold()
     }
 
     /// Records that a withdrawal is about to be sent.
-    pub(crate) fn begin_withdrawal(&mut self) {
+    pub(super) fn begin_withdrawal(&mut self) {
         // A recheck in flight could run after the withdrawal and queue the owner again, so a tombstone is needed.
         if self.in_flight.is_some() {
             self.residue = ServerResidue::Unknown;
@@ -305,25 +375,25 @@ impl PendingAcquire {
 
     /// Records the result of a withdrawal. If the server has `removed` the queue entry, no release is needed, unless
     /// another request has an unknown outcome.
-    pub(crate) fn end_withdrawal(&mut self, removed: bool) {
+    pub(super) fn end_withdrawal(&mut self, removed: bool) {
         if removed && self.residue == ServerResidue::Known {
             self.residue = ServerResidue::None;
         }
     }
 
     /// Whether an acquire request may be sent: none is in flight, and there is no result to handle.
-    pub(crate) fn is_idle(&self) -> bool {
-        self.in_flight.is_none() && matches!(self.stage, Stage::Waiting)
+    pub(super) fn is_idle(&self) -> bool {
+        self.in_flight.is_none() && self.is_waiting()
     }
 
     /// Records that a request is being sent, and returns the time of its first transmission.
-    pub(crate) fn begin_request(&mut self, purpose: Purpose, now: Moment) -> Moment {
+    pub(super) fn begin_request(&mut self, purpose: Purpose, now: Moment) -> Moment {
         self.in_flight = Some(purpose);
         *self.first_sent.get_or_insert(now)
     }
 
     /// Records that a request was answered or failed.
-    pub(crate) fn end_request(&mut self, error: Option<&BackendError>) {
+    pub(super) fn end_request(&mut self, error: Option<&BackendError>) {
         self.in_flight = None;
         // After an error such as a timeout, the server may have run the request. `first_sent` is then kept, because a
         // retry may report a lease that began with the first transmission.
@@ -342,7 +412,7 @@ impl PendingAcquire {
     }
 
     /// Records that the latest request wrote nothing. Unless an earlier one may have, no release is needed.
-    pub(crate) fn wrote_nothing(&mut self) {
+    pub(super) fn wrote_nothing(&mut self) {
         // An owner with a ticket may have a queue entry from an earlier request.
         if self.ticket.is_none() && self.residue == ServerResidue::Known {
             self.residue = ServerResidue::None;
@@ -352,7 +422,7 @@ impl PendingAcquire {
     /// Returns since when this owner may have missed the message that lets it pass a latch or barrier. The next request
     /// carries the result. From it, the server decides whether a party may have passed too long ago to be remembered,
     /// and whether a latch has opened and closed again since a waiter without a ticket arrived.
-    pub(crate) fn last_contact(&self, now: Moment) -> LastContact {
+    pub(super) fn last_contact(&self, now: Moment) -> LastContact {
         // A request whose reply was lost may have queued the owner, so its age stands in for the time of arrival. An
         // owner with a ticket does not need that estimate, because a ticket gives the server time of its arrival. Nor
         // does one that asks for a hold, because it never passes. `unanswered_since` is `NEVER` if no reply was lost.
@@ -365,17 +435,26 @@ impl PendingAcquire {
         }
     }
 
+    /// Returns `true` if the recheck task retries after `error`. A waiter keeps its ticket through an outage, and while
+    /// the server is out of memory. An owner without a ticket is never rechecked.
+    pub(super) fn keeps_waiting_after(&self, error: &BackendError) -> bool {
+        // An unacknowledged hold may exist on the primary, so the caller must see the error and release it.
+        self.ticket.is_some()
+            && error.kind != BackendErrorKind::Unacknowledged
+            && (error.is_temporary() || error.kind == BackendErrorKind::OutOfMemory)
+    }
+
     /// Whether a request may still reach the server after this owner's release.
     pub(crate) fn needs_tombstone(&self) -> bool {
         self.in_flight.is_some() || self.residue == ServerResidue::Unknown
     }
 
     /// Returns the release that must follow if the owner leaves now, unless it has left nothing on the server.
-    pub(crate) fn cleanup(&self, owner: OwnerId) -> Option<ReleaseJob> {
+    pub(super) fn cleanup(&self, owner: OwnerId) -> Option<ReleaseJob> {
         let needs_release = self.in_flight.is_some() || self.residue != ServerResidue::None;
         needs_release.then(|| {
             let waiter = (self.ticket.is_some() && self.crowd.is_none()).then(|| self.spec.clone());
-            let kind = ReleaseKind::Departure { has_won: matches!(self.stage, Stage::Won(_)), waiter };
+            let kind = ReleaseKind::Departure { has_won: self.win().is_some(), waiter };
             ReleaseJob { tombstone: self.needs_tombstone(), ..ReleaseJob::new(&self.spec.keys, owner, kind) }
         })
     }

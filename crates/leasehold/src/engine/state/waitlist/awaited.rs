@@ -23,51 +23,56 @@ pub(super) fn position(ticket: Option<Ticket>, owner: u64) -> Position {
 #[derive(Default)]
 pub(crate) struct AwaitedLock {
     /// The claim time and owner number of every waiter, in any stage. The shortest time sets the polling interval.
-    claim_times: BTreeSet<(Duration, u64)>,
+    pub(super) claim_times: BTreeSet<(Duration, u64)>,
     /// The waiters whose stage is `Waiting`.
     pub(super) waiting: BTreeSet<Position>,
     /// Whether the waiters' callers are running, without which the lock is not rechecked.
-    pub(crate) callers: Callers,
+    pub(super) callers: Callers,
     /// Waiters that must rejoin the queue because the server has lost them. The oldest is last.
     pub(super) requeue: Vec<u64>,
     /// A waiter that must repeat its request, to show whether the server has dropped the client's waiters.
     pub(super) probe: Option<u64>,
     /// The server may have lost some of the waiters: a reply that could have shown this was lost, or a requeue was
     /// interrupted. After the next reply that queues a waiter, all other waiters rejoin the queue.
-    pub(crate) queue_uncertain: bool,
+    pub(super) queue_uncertain: bool,
     /// Whether another library held the lock at the last reply. Such a library makes no hand-over, so an invalidation
     /// triggers a recheck.
-    pub(crate) is_foreign: bool,
+    pub(super) is_foreign: bool,
     /// Decides when to send requests without a pause, because another library's clients keep taking the lock first.
-    pub(crate) lost_races: LostRaces,
-    /// When the next recheck is due, which is also the lock's key in `Waiters::timers`. `None` until the timer is first
+    pub(super) lost_races: LostRaces,
+    /// When the next recheck is due, which is also the lock's key in `AwaitedLocks::timers`. `None` until the timer is first
     /// set.
-    recheck_at: Option<Moment>,
+    pub(super) recheck_at: Option<Moment>,
     /// When this client's latest release of the lock was answered. A grant in an older reply may no longer exist.
-    pub(crate) released_at: Moment,
-    /// The latest time at which the client learned that it may have missed a push message for the lock.
+    pub(super) released_at: Moment,
+    /// The replies to requests that were sent up to this time are [stale](Self::is_stale).
     stale_until: Moment,
     /// Replies that relate the server's clock to the client's, so that a hold can start before its grant is claimed.
-    pub(crate) anchors: Anchors,
+    pub(super) anchors: Anchors,
     /// The highest ticket with which a caller that waits until the lock is free is known to have passed. It is kept
     /// because that message can arrive before the reply that tells a waiter its ticket.
-    pub(crate) passed: Option<Ticket>,
+    pub(super) passed: Option<Ticket>,
 }
 
 impl AwaitedLock {
     /// Returns the owners whose stage is `Waiting`, in queue order.
-    pub(crate) fn waiting(&self) -> impl DoubleEndedIterator<Item = u64> {
+    pub(super) fn waiting(&self) -> impl DoubleEndedIterator<Item = u64> {
         self.waiting.iter().map(|(_, owner)| *owner)
     }
 
+    /// Returns those of the [waiting](Self::waiting) owners that have a ticket.
+    pub(crate) fn with_ticket(&self) -> impl DoubleEndedIterator<Item = u64> {
+        self.waiting.range(..position(None, 0)).map(|(_, owner)| *owner)
+    }
+
     /// Returns those of the [waiting](Self::waiting) owners whose ticket is at most `last`.
-    pub(crate) fn waiting_up_to(&self, last: Ticket) -> impl Iterator<Item = u64> {
+    pub(super) fn waiting_up_to(&self, last: Ticket) -> impl Iterator<Item = u64> {
         self.waiting.range(..=position(Some(last), u64::MAX)).map(|(_, owner)| *owner)
     }
 
     /// Returns the shortest claim time of the lock's waiters. A client that cannot receive push messages polls instead,
     /// and must find a grant within that time.
-    pub(crate) fn shortest_claim_time(&self) -> Option<Duration> {
+    pub(super) fn shortest_claim_time(&self) -> Option<Duration> {
         self.claim_times.first().map(|(claim_time, _)| *claim_time)
     }
 
@@ -77,8 +82,8 @@ impl AwaitedLock {
         self.released_at >= sent
     }
 
-    /// Whether a push message may have been missed after `sent`. The reply to a request sent then may predate what that
-    /// message reported, so it must not postpone the recheck.
+    /// Whether the reply to a request from `sent` may describe an earlier state or another server. That is so if a push
+    /// message may have been missed since then, or the lock was released without a hand-over.
     pub(crate) fn is_stale(&self, sent: Moment) -> bool {
         self.stale_until >= sent
     }
@@ -86,7 +91,7 @@ impl AwaitedLock {
     /// Schedules the waiters to rejoin the queue at their tickets, and returns whether there are any. `except` is the
     /// waiter whose reply has shown the loss, so it need not repeat its request. Does nothing during a requeue,
     /// in which every reply reports the lost queue again.
-    pub(crate) fn start_requeue(&mut self, except: u64) -> bool {
+    pub(super) fn start_requeue(&mut self, except: u64) -> bool {
         if !self.requeue.is_empty() {
             return false;
         }
@@ -100,20 +105,20 @@ impl AwaitedLock {
 /// The methods that set a timer return `true` if it is due before the recheck task wakes, which must then be
 /// notified.
 #[derive(Default)]
-pub(crate) struct Waiters {
+pub(crate) struct AwaitedLocks {
     locks: HashMap<Keys, AwaitedLock>,
     /// The locks in the order in which their rechecks are due.
-    timers: BTreeSet<(Moment, Keys)>,
+    pub(super) timers: BTreeSet<(Moment, Keys)>,
     /// When the recheck task wakes unless it is notified.
     next_wakeup: Moment,
 }
 
-impl Waiters {
+impl AwaitedLocks {
     pub(crate) fn get(&self, keys: &Keys) -> Option<&AwaitedLock> {
         self.locks.get(keys)
     }
 
-    pub(crate) fn get_mut(&mut self, keys: &Keys) -> Option<&mut AwaitedLock> {
+    pub(super) fn get_mut(&mut self, keys: &Keys) -> Option<&mut AwaitedLock> {
         self.locks.get_mut(keys)
     }
 
@@ -123,7 +128,7 @@ impl Waiters {
     }
 
     /// Returns the locks in order, so that the client's requests do not depend on the hasher's random seed.
-    pub(crate) fn locks(&self) -> impl Iterator<Item = &Keys> {
+    pub(super) fn locks(&self) -> impl Iterator<Item = &Keys> {
         self.locks.keys().collect::<BTreeSet<_>>().into_iter()
     }
 
@@ -159,7 +164,7 @@ impl Waiters {
 
     /// Sets the lock's timer, but never postpones it. Each request tells the server by when the client will recheck,
     /// and the server may treat a client that is later as dead.
-    pub(crate) fn recheck_by(&mut self, keys: &Keys, due: Moment) -> bool {
+    pub(super) fn recheck_by(&mut self, keys: &Keys, due: Moment) -> bool {
         let is_earlier = self.get(keys).is_some_and(|lock| lock.recheck_at.is_none_or(|old| due < old));
         is_earlier && self.recheck_at(keys, due)
     }
@@ -167,7 +172,7 @@ impl Waiters {
     /// Sets the lock's timer after a reply to `owner`. Only a reply to the first waiter postpones it. A lost queue
     /// shows only when a waiter that was queued repeats its request, so the reply to a new waiter cannot replace a
     /// recheck, and a stream of new waiters must not postpone it indefinitely.
-    pub(crate) fn recheck_after_reply(&mut self, keys: &Keys, owner: u64, due: Moment) -> bool {
+    pub(super) fn recheck_after_reply(&mut self, keys: &Keys, owner: u64, due: Moment) -> bool {
         let first = self.get(keys).and_then(|lock| lock.waiting().next());
         if first.is_none_or(|first| first == owner) {
             self.recheck_at(keys, due)
@@ -177,7 +182,7 @@ impl Waiters {
     }
 
     /// Returns and remembers the time until which the recheck task sleeps.
-    pub(crate) fn next_wakeup(&mut self) -> Moment {
+    pub(super) fn next_wakeup(&mut self) -> Moment {
         self.next_wakeup = self.timers.first().map_or(Moment::NEVER, |(due, _)| *due);
         self.next_wakeup
     }
@@ -198,7 +203,7 @@ impl Waiters {
 
     /// Cancels the requeues of the locks that match `filter`, so that each can restart from the beginning. After a
     /// reconnect or a failover, the server may also have lost the waiters that had just rejoined.
-    pub(crate) fn cancel_requeues(&mut self, filter: impl Fn(&Keys) -> bool) {
+    pub(super) fn cancel_requeues(&mut self, filter: impl Fn(&Keys) -> bool) {
         for (_, lock) in self.locks.iter_mut().filter(|(keys, _)| filter(keys)) {
             // Some waiters have not rejoined yet. The flag restarts the requeue at the next reply that queues a waiter.
             lock.queue_uncertain |= !lock.requeue.is_empty();
@@ -206,15 +211,15 @@ impl Waiters {
         }
     }
 
-    /// Keeps the replies to the lock's earlier requests from postponing its recheck.
-    pub(crate) fn mark_replies_stale(&mut self, keys: &Keys, now: Moment) {
+    /// Makes the replies to the lock's earlier requests stale.
+    pub(super) fn mark_replies_stale(&mut self, keys: &Keys, now: Moment) {
         if let Some(lock) = self.locks.get_mut(keys) {
             lock.stale_until = now;
         }
     }
 
     /// Records that push messages for this lock may have been missed.
-    pub(crate) fn missed_push(&mut self, keys: &Keys, now: Moment) {
+    pub(super) fn missed_push(&mut self, keys: &Keys, now: Moment) {
         let Some(lock) = self.locks.get_mut(keys) else { return };
         lock.stale_until = now;
         // Only the first waiter is rechecked, but at a barrier any waiter that the server lost blocks all others.

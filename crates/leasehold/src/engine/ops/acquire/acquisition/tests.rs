@@ -14,24 +14,23 @@ async fn duplicate_reply_does_not_release_the_hold() {
     let context = &*lock.driver.context;
     let remaining = lock.spec.lease;
     let mut acquisition = Acquisition::new(context, &lock.spec).unwrap();
-    let call = AcquireCall::begin(context, &mut context.table(), acquisition.owner, Purpose::Wait).unwrap();
-    assert!(
-        AcquireCall::begin(context, &mut context.table(), acquisition.owner, Purpose::Recheck).is_none(),
-        "one request at a time"
-    );
+    let conditions = waitlist::conditions(context, &lock.spec.keys);
+    let begin = |purpose| context.table().waitlist.begin_request(acquisition.owner, purpose, &conditions);
+    let request = begin(Purpose::Wait).unwrap();
+    assert!(begin(Purpose::Recheck).is_none(), "one request at a time");
     let held = || {
         Ok(Reply::new(
             ServerTime(1),
             AcquireReply::Held { token: 7, remaining, unclaimed: false, number: None },
         ))
     };
-    call.finish(context, held());
+    waitlist::handle_reply(context, &request, held().as_ref());
     let Ok(Accepted::Held(record)) =
         acquisition.accept(FullLease { sent: context.now(), token: 7, remaining, number: None })
     else {
         panic!("not accepted")
     };
-    call.finish(context, held());
+    waitlist::handle_reply(context, &request, held().as_ref());
     tokio::time::sleep(Duration::from_millis(300)).await;
     assert_eq!((hold_state(context, &record), store.requests()), (HoldState::Safe, 0));
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::acquisition::{Acquired, Acquisition};
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::Kind;
-use crate::engine::state::Stage;
+use crate::engine::state::waitlist::{PendingAcquire, Stage};
 use crate::types::{Busy, Error, ErrorKind, Phase};
 
 /// How long before the limit a request may have been sent, if its reply is to describe the moment of the limit.
@@ -26,14 +26,14 @@ impl Acquisition<'_> {
         if let Some(error) = self.last_error() {
             return Err(self.error(error));
         }
-        self.with_pending(|pending| {
-            let sighting = pending.sighting.as_ref()?;
+        self.read(|pending| {
+            let sighting = pending.sighting()?;
             (sighting.at + MAX_AGE_OF_BUSY >= self.limit_at).then(|| sighting.busy.clone())
         })
     }
 
     /// Returns `busy` as the result, or an error if the required replicas are missing.
-    pub(super) async fn confirm_busy<T>(&mut self, busy: Busy) -> Result<Acquired<T>, Error> {
+    pub(in crate::engine::ops) async fn confirm_busy<T>(&mut self, busy: Busy) -> Result<Acquired<T>, Error> {
         if self.needs_confirmation() {
             self.probe_replicas().await?;
         }
@@ -99,14 +99,14 @@ impl Acquisition<'_> {
         // Keeping the owner lets the try find a grant that the client has missed. A new owner is needed on a quorum,
         // where a failed attempt may leave tombstones. It is also needed if an earlier request may still arrive,
         // because that request could queue the owner again.
-        let needs_new_owner = self.context.backend.capabilities().is_quorum
-            || self.with_pending(|pending| pending.needs_tombstone())?;
+        let needs_new_owner =
+            self.context.backend.capabilities().is_quorum || self.read(PendingAcquire::needs_tombstone)?;
         if needs_new_owner {
             // Releases the current owner and continues as a new one.
             self.restart()?;
         }
         // The owner gets no further grants, and no rechecks, which would queue it again.
-        self.context.table().stop_waiting(self.owner.count);
+        self.context.table().waitlist.stop_waiting(self.owner.count);
         Ok(())
     }
 

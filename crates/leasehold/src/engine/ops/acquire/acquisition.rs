@@ -2,22 +2,19 @@
 
 use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
 use tracing::{debug, warn};
 
-use super::admission::CallAdmission;
-use super::retry::may_retry;
-use super::time_limit::TimeLimit;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::{Kind, Moment, OwnerId, metrics};
 use crate::engine::context::Context;
-use crate::engine::events::acquire_reply::AcquireCall;
-use crate::engine::state::{
-    Crowd, FullLease, Hold, HolderKey, OwnerState, PendingAcquire, Purpose, Record, Spec, Stage,
-    TRACKING_DELAY, Unserved, UnservedCall, Weight, Win,
-};
+use crate::engine::events::waitlist;
+use crate::engine::ops::admission::CallAdmission;
+use crate::engine::ops::retry::may_retry;
+use crate::engine::ops::time_limit::TimeLimit;
+use crate::engine::state::waitlist::{FullLease, PendingAcquire, Purpose, RequestEnd, Stage, Win};
+use crate::engine::state::{Hold, HolderKey, Record, Spec, TRACKING_DELAY, Unserved, UnservedCall, Weight};
 use crate::lease::{self, Schedule};
 use crate::types::{Busy, Error, ErrorKind, Phase};
 
@@ -71,7 +68,7 @@ pub(crate) struct Acquisition<'a> {
     /// The same limit on the client's clock, to judge whether a reply is recent enough to report the lock as busy.
     pub(super) limit_at: Moment,
     /// Admits the call's requests to the server's window.
-    pub(super) admission: CallAdmission<'a>,
+    pub(in crate::engine::ops) admission: CallAdmission<'a>,
     /// The lock was found taken, so the metrics count this acquisition as a waiter.
     is_blocked: bool,
     /// When the call began, for the elapsed time in errors and logs.
@@ -91,6 +88,14 @@ pub(crate) struct Acquisition<'a> {
 impl<'a> Acquisition<'a> {
     /// Adds a new pending owner to the table. Fails if the client is closing, or in a forked child.
     pub(crate) fn new(context: &'a Context, spec: &'a Arc<Spec>) -> Result<Self, Error> {
+        Self::with_state(context, spec, PendingAcquire::new(spec.clone()))
+    }
+
+    pub(crate) fn with_state(
+        context: &'a Context,
+        spec: &'a Arc<Spec>,
+        pending: PendingAcquire,
+    ) -> Result<Self, Error> {
         context.ensure_not_forked()?;
         if spec.lease_kind == lease::LeaseKind::Renewed {
             // The backend warns if a failover would outlast this lease.
@@ -110,23 +115,11 @@ impl<'a> Acquisition<'a> {
             registered: false,
             changed_server: false,
             is_spawned_work: context.spawned.has_current_task(),
-            is_delegate: false,
+            is_delegate: pending.is_delegate(),
             tombstones: 0,
         };
-        acquisition.register(PendingAcquire::new(spec.clone()))?;
+        acquisition.register(pending)?;
         Ok(acquisition)
-    }
-
-    /// Adds a delegate for the calls of `crowd`.
-    pub(crate) fn delegate(
-        context: &'a Context,
-        spec: &'a Arc<Spec>,
-        crowd: &Arc<Crowd>,
-    ) -> Result<Self, Error> {
-        let mut delegate = Self::new(context, spec)?;
-        delegate.with_pending(|pending| pending.crowd = Some(crowd.clone()))?;
-        delegate.is_delegate = true;
-        Ok(delegate)
     }
 
     /// Admits the requests of this acquisition before those of new calls.
@@ -141,14 +134,13 @@ impl<'a> Acquisition<'a> {
     }
 
     /// Adds the current owner to the table with the state `pending`.
-    fn register(&mut self, mut pending: PendingAcquire) -> Result<(), Error> {
+    fn register(&mut self, pending: PendingAcquire) -> Result<(), Error> {
         let mut table = self.context.table();
         // `close` advances the lifecycle and then cancels the pending owners. It would miss one that is added later.
         if !table.lifecycle.admits(self.is_spawned_work) {
             return Err(self.closed_error());
         }
-        pending.is_spawned_work = self.is_spawned_work;
-        table.insert_pending(self.owner.count, pending);
+        table.waitlist.insert(self.owner.count, pending, self.is_spawned_work);
         self.registered = true;
         Ok(())
     }
@@ -159,26 +151,22 @@ impl<'a> Acquisition<'a> {
             return None;
         }
         let mut table = self.context.table();
-        if self.is_delegate {
-            // A call that has taken the owner over cleans up after it.
-            table.delegate(self.owner.count)?;
+        // A call that has taken a delegate over cleans up after it.
+        if self.is_delegate && !table.waitlist.get(self.owner.count)?.is_delegate() {
+            return None;
         }
-        let OwnerState::Pending(pending) = table.remove(self.owner.count)? else { return None };
-        drop(table);
-        // `cleanup` returns a release only if the owner may have left something on the server.
-        if let Some(job) = pending.cleanup(self.owner) {
-            self.changed_server = true;
-            self.context.queue_release(job);
-        }
+        let (effects, pending) = table.waitlist.leave(self.owner)?;
+        self.changed_server |= effects.release.is_some();
+        waitlist::unlock_and_apply(self.context, table, effects);
         Some(pending)
     }
 
     /// Removes the owner from the table and cleans up after it now, instead of when this value is dropped.
     pub(crate) fn leave(&mut self) {
         let Some(pending) = self.unregister() else { return };
-        let Some(joined) = pending.joined else { return };
+        let Some(joined) = pending.joined() else { return };
         let unserved = self.limit.unserved(joined.queue_length());
-        let own_waiters = self.context.table().waiters.count(&self.spec.keys);
+        let own_waiters = self.context.table().waitlist.locks().count(&self.spec.keys);
         self.note_unserved(unserved, joined.weight(pending.busy().and_then(Busy::place), own_waiters));
     }
 
@@ -189,17 +177,7 @@ impl<'a> Acquisition<'a> {
     /// Continues as a delegate that has won, and returns its win and its options. The current owner must have sent no
     /// request. Returns `None`, and changes nothing, if the delegate has left or the client has ended this call.
     pub(super) fn take_over(&mut self, delegate: u64) -> Option<(Win, Arc<Spec>)> {
-        let mut table = self.context.table();
-        let wants_busy = table.pending(self.owner.count)?.wants_busy;
-        let pending = table.delegate(delegate)?;
-        let Stage::Won(win) = pending.stage else { return None };
-        pending.crowd = None;
-        pending.joined = None;
-        pending.wants_busy = wants_busy;
-        pending.is_spawned_work = self.is_spawned_work;
-        let spec = std::mem::replace(&mut pending.spec, self.spec.clone());
-        let unused = table.remove(self.owner.count);
-        drop((table, unused));
+        let (win, spec) = self.context.table().waitlist.take_over(self.owner.count, delegate)?;
         self.owner = self.context.owner_id(delegate);
         self.precede_new_calls();
         Some((win, spec))
@@ -225,7 +203,7 @@ impl<'a> Acquisition<'a> {
 
     /// Ends the acquisition of an owner that needs no further release. Fails if the client has been closed.
     pub(crate) fn leave_without_release(&self) -> Result<(), Error> {
-        let state = self.context.table().remove(self.owner.count);
+        let state = self.context.table().waitlist.remove(self.owner.count);
         state.map(drop).ok_or_else(|| self.closed_error())
     }
 
@@ -244,8 +222,7 @@ impl<'a> Acquisition<'a> {
 
     /// Like [`restart`](Self::restart), but the new owner joins the queue at its end.
     pub(super) fn restart_without_ticket(&mut self) -> Result<(), Error> {
-        let mut successor = self.with_pending(|pending| pending.successor(self.owner.count))?;
-        successor.ticket = None;
+        let successor = self.read(|pending| pending.successor(self.owner.count))?.without_ticket();
         self.unregister();
         self.owner = self.context.new_owner();
         self.register(successor)
@@ -253,7 +230,7 @@ impl<'a> Acquisition<'a> {
 
     /// Counts a tombstone of the current owner, and fails if there were too many for a call that does not wait. A new
     /// owner has none, so only repeated failures on a quorum or a faulty server reach that limit.
-    pub(super) fn count_tombstone(&mut self) -> Result<(), Error> {
+    pub(in crate::engine::ops) fn count_tombstone(&mut self) -> Result<(), Error> {
         if !may_retry(self.tombstones.into()) {
             let message = "the server has rejected each attempt of this call as one that had already ended";
             return Err(self.error(BackendError::not_applied(BackendErrorKind::Unavailable, message)));
@@ -265,7 +242,7 @@ impl<'a> Acquisition<'a> {
     /// Registers the owner as a waiter. This must precede any request that may join the queue, because a grant can
     /// arrive before the reply, and the client ignores grants for a pending owner that is not a waiter.
     pub(crate) fn become_waiter(&self) {
-        self.context.table().make_waiter(self.owner.count);
+        self.context.table().waitlist.make_waiter(self.owner.count);
     }
 
     /// Counts the call as a waiter in the metrics, and warns if its own task holds the lock.
@@ -307,26 +284,12 @@ impl<'a> Acquisition<'a> {
             let Some(admitted) = Box::pin(self.wait_for_room()).await else { return };
             ready = admitted;
         }
-        // Nothing is sent if a grant has arrived or a recheck has begun while the caller was waiting to send.
-        let Some(call) = AcquireCall::begin(context, &mut context.table(), owner, purpose) else { return };
-        let result = match ready {
-            Ok(()) => call.send(context).await,
-            Err(error) => Err(error),
-        };
-        // Updates the owner's stage and ticket from the result, and delivers any grants to other waiters.
-        call.finish(context, result);
+        waitlist::send(context, &self.spec.keys, owner, purpose, ready).await;
     }
 
     /// Waits for room in the server's window. Returns `None` if the owner gets a result first, or the client is closed.
     async fn wait_for_room(&mut self) -> Option<Result<(), BackendError>> {
-        let Self { context, owner, .. } = *self;
-        let needs_no_request = poll_fn(|task| match context.table().pending(owner.count) {
-            Some(pending) if matches!(pending.stage, Stage::Waiting) => {
-                pending.waker = Some(task.waker().clone());
-                Poll::Pending
-            }
-            _ => Poll::Ready(()),
-        });
+        let needs_no_request = self.sleep_while(PendingAcquire::is_waiting);
         tokio::select! {
             biased;
             () = needs_no_request => None,
@@ -334,48 +297,61 @@ impl<'a> Acquisition<'a> {
         }
     }
 
-    /// Sleeps while the recheck task has a request of the owner in flight. The sleep also ends if the owner
-    /// leaves `Stage::Waiting`, or if the client is closed.
-    pub(super) async fn until_request_has_ended(&self) {
-        poll_fn(|task| {
-            let has_request = self.with_pending(|pending| {
-                pending.waker = Some(task.waker().clone());
-                pending.in_flight.is_some() && matches!(pending.stage, Stage::Waiting)
-            });
-            if has_request.unwrap_or(false) { Poll::Pending } else { Poll::Ready(()) }
-        })
-        .await;
+    /// Sleeps until `condition` no longer holds for the owner, or the client is closed.
+    pub(super) fn sleep_while(
+        &self,
+        condition: fn(&PendingAcquire) -> bool,
+    ) -> impl Future<Output = ()> + use<'a> {
+        let Self { context, owner, .. } = *self;
+        poll_fn(move |task| context.table().waitlist.poll_while(owner.count, task.waker(), condition))
     }
 
-    /// Accesses the owner's entry in the table. Fails if closing the client has removed it.
-    pub(crate) fn with_pending<T>(&self, access: impl FnOnce(&mut PendingAcquire) -> T) -> Result<T, Error> {
-        let result = self.context.table().pending(self.owner.count).map(access);
+    /// Reads the owner's state. Fails if closing the client has removed the owner.
+    pub(crate) fn read<T>(&self, read: impl FnOnce(&PendingAcquire) -> T) -> Result<T, Error> {
+        let result = self.context.table().waitlist.get(self.owner.count).map(read);
         result.ok_or_else(|| self.closed_error())
+    }
+
+    /// Records a request that joins no queue as in flight, so that a dropped call releases the owner. Returns the time
+    /// from which its lease counts.
+    pub(crate) fn begin_other_request(&self) -> Result<Moment, Error> {
+        let sent = self.context.table().waitlist.begin_other_request(self.owner.count, self.context.now());
+        sent.ok_or_else(|| self.closed_error())
+    }
+
+    pub(crate) fn end_other_request(&self, end: RequestEnd<'_>) -> Result<(), Error> {
+        let ended = self.context.table().waitlist.end_other_request(self.owner.count, end);
+        ended.ok_or_else(|| self.closed_error())
+    }
+
+    /// Stores an error that the call reports if it reaches its time limit.
+    pub(super) fn note_error(&self, error: BackendError) -> Result<(), Error> {
+        self.context.table().waitlist.on_error(self.owner.count, error).ok_or_else(|| self.closed_error())
     }
 
     /// Returns `true` if this call has not sent a request yet, and has had no error.
     pub(super) fn is_first_request(&self) -> bool {
-        !self.is_blocked && self.with_pending(|pending| pending.is_new()).unwrap_or(false)
+        !self.is_blocked && self.read(PendingAcquire::is_new).unwrap_or(false)
     }
 
     /// Returns the owner's current stage. Fails if the client has been closed.
     pub(crate) fn stage(&self) -> Result<Stage, Error> {
-        self.with_pending(|pending| pending.stage.clone())
+        self.read(|pending| pending.stage().clone())
     }
 
     /// Returns to [`Stage::Waiting`] after the caller has handled another stage.
     pub(crate) fn resume_waiting(&self) {
-        self.context.table().set_stage(self.owner.count, Stage::Waiting);
+        self.context.table().waitlist.resume(self.owner.count);
     }
 
     /// Returns the latest information about the holder.
     pub(crate) fn busy(&self) -> Option<Busy> {
-        self.with_pending(|pending| pending.busy().cloned()).ok()?
+        self.read(|pending| pending.busy().cloned()).ok()?
     }
 
     /// Returns the error of the latest request, if it failed.
     pub(crate) fn last_error(&self) -> Option<BackendError> {
-        self.with_pending(|pending| pending.error.as_deref().cloned()).ok()?
+        self.read(|pending| pending.error().cloned()).ok()?
     }
 
     /// Starts the hold, unless less than half of the lease is left. A hold is renewed after a third of its lease, so it
@@ -428,7 +404,7 @@ impl<'a> Acquisition<'a> {
         }
         // A request that is in flight or has timed out could arrive after the release, and acquire the lock again.
         record.needs_tombstone =
-            table.pending(self.owner.count).is_some_and(|pending| pending.needs_tombstone());
+            table.waitlist.get(self.owner.count).is_some_and(PendingAcquire::needs_tombstone);
         let record = Arc::new(record);
         // True if the hold needs attention before the renewal task plans to wake.
         let wake_renewal = table.insert_hold(Hold {
@@ -458,7 +434,7 @@ impl<'a> Acquisition<'a> {
     /// Converts a backend error, taking into account that earlier requests may have run.
     pub(crate) fn error(&self, mut error: BackendError) -> Error {
         // The fallback applies if the owner has left or its hold has started. `changed_server` covers both cases.
-        let outcome_unknown = self.with_pending(|pending| pending.needs_tombstone()).unwrap_or(false);
+        let outcome_unknown = self.read(PendingAcquire::needs_tombstone).unwrap_or(false);
         error.may_have_run |= outcome_unknown || self.changed_server;
         self.annotate(error.into())
     }
@@ -479,7 +455,7 @@ impl<'a> Acquisition<'a> {
 
     /// Adds the lock, phase, server address and elapsed time to an error.
     pub(crate) fn annotate(&self, error: Error) -> Error {
-        let queued = self.with_pending(|pending| pending.is_queued()).unwrap_or(false);
+        let queued = self.read(PendingAcquire::is_queued).unwrap_or(false);
         // `self.phase` stays `Acquire` during the wait, so a queued owner is reported as waiting. A more specific
         // phase, such as `Subscribe`, is kept.
         let phase = if queued && self.phase == Phase::Acquire { Phase::Wait } else { self.phase };

@@ -8,7 +8,7 @@
 use crate::base::Moment;
 
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Callers {
+pub(super) enum Callers {
     #[default]
     Running,
     /// No caller has run since a grant arrived. One should have by `due`.
@@ -34,7 +34,7 @@ impl Callers {
     }
 
     /// Records that a caller is running. Returns `true` if rechecks were suspended.
-    pub(crate) fn note_running(&mut self) -> bool {
+    pub(super) fn note_running(&mut self) -> bool {
         std::mem::take(self) == Self::Stalled
     }
 }

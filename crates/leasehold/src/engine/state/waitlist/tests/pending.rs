@@ -59,16 +59,16 @@ fn rejected_try_leaves_no_residue() {
 
 #[test]
 fn only_rechecks_in_flight_are_abandoned() {
-    let mut table = Table::default();
-    table.insert_pending(1, pending("a"));
-    table.make_waiter(1);
-    table.pending(1).unwrap().begin_request(Purpose::Wait, at(0));
-    table.abandon_rechecks();
-    let pending = table.pending(1).unwrap();
+    let mut waitlist = Waitlist::default();
+    waitlist.insert(1, pending("a"), false);
+    waitlist.make_waiter(1);
+    waitlist.owners.get_mut(&1).unwrap().begin_request(Purpose::Wait, at(0));
+    _ = waitlist.abandon_rechecks();
+    let pending = waitlist.owners.get_mut(&1).unwrap();
     assert_eq!((pending.in_flight, pending.residue), (Some(Purpose::Wait), ServerResidue::None));
     pending.end_request(None);
     pending.begin_request(Purpose::Recheck, at(0));
-    table.abandon_rechecks();
-    let pending = table.pending(1).unwrap();
+    _ = waitlist.abandon_rechecks();
+    let pending = waitlist.owners.get_mut(&1).unwrap();
     assert_eq!((pending.in_flight, pending.residue), (None, ServerResidue::Unknown));
 }

@@ -8,10 +8,11 @@ use tracing::debug;
 
 use super::acquisition::{Accepted, Acquired, Acquisition};
 use super::claim::accept_win;
-use super::retry::may_retry;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::engine::context::Context;
-use crate::engine::state::{Purpose, Spec, Stage};
+use crate::engine::ops::retry::may_retry;
+use crate::engine::state::Spec;
+use crate::engine::state::waitlist::{Failure, Purpose, Stage, Turn};
 use crate::types::{Error, ErrorKind};
 
 /// Acquires the lock if it is free, and otherwise reports its holder.
@@ -60,7 +61,7 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
                 }
             },
             // The server has made the owner the holder. `accept_win` starts the hold, after a claim if it needs one.
-            Stage::Won(win) => match accept_win(acquisition, win).await? {
+            Stage::Ready(Ok(Turn::Won(win))) => match accept_win(acquisition, win).await? {
                 Accepted::Held(record) => return Ok(Acquired::Held(record)),
                 // The reply was too slow, or a claim did not succeed. The same owner repeats its request.
                 Accepted::Unconfirmed if may_retry(retry) => {}
@@ -74,21 +75,25 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
             },
             // The request has already waited for the replicas for the whole acknowledgement timeout, so a call that
             // does not wait gives up.
-            Stage::Failed(error) if error.kind == BackendErrorKind::Unacknowledged => {
+            Stage::Ready(Err(Failure::Request(error))) if error.kind == BackendErrorKind::Unacknowledged => {
                 return Err(acquisition.error(error));
             }
-            Stage::Failed(error) if error.is_temporary() && may_retry(retry) => {
+            Stage::Ready(Err(Failure::Request(error))) if error.is_temporary() && may_retry(retry) => {
                 debug!(lock = spec.keys.name(), owner = %acquisition.owner, fault = %error, retry, "an acquire request failed");
                 context.back_off(retry).await;
             }
-            Stage::Failed(error) => return Err(acquisition.error(error)),
+            Stage::Ready(Err(Failure::Request(error))) => return Err(acquisition.error(error)),
             // The key holds another program's value that is not a lock or never expires.
-            Stage::Foreign(message) => {
+            Stage::Ready(Err(Failure::Foreign(message))) => {
                 return Err(acquisition.annotate(Error::new(ErrorKind::Foreign, message)));
             }
-            // The stage is `Tombstoned`, because only a waiter reaches the others. The server ignores this owner from
-            // now on, so the retry needs a new one.
-            _ => {
+            // Only a waiter reaches these stages.
+            Stage::Withdrawing
+            | Stage::Ready(Ok(Turn::Withdrawn | Turn::Recalled) | Err(Failure::QueueFull)) => {
+                return Err(acquisition.error(BackendError::unexpected_reply("acquire")));
+            }
+            // The server ignores this owner from now on, so the retry needs a new one.
+            Stage::Ready(Err(Failure::Tombstoned)) => {
                 acquisition.count_tombstone()?;
                 acquisition.restart()?;
                 context.back_off(retry).await;

@@ -7,9 +7,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::spec::Spec;
 use crate::backend::api::{Share, Ticket};
 use crate::base::{Keys, Moment};
+use crate::engine::state::spec::Spec;
 
 /// How long a ticket is kept for the next call.
 const LIFETIME: Duration = Duration::from_secs(60);
@@ -26,11 +26,11 @@ struct Vacated {
 
 /// Has at most one ticket for each lock and share.
 #[derive(Default)]
-pub(crate) struct VacatedTickets(VecDeque<Vacated>);
+pub(super) struct VacatedTickets(VecDeque<Vacated>);
 
 impl VacatedTickets {
     /// Keeps `ticket` for the next call with the lock and share of `spec`.
-    pub(crate) fn insert(&mut self, spec: &Spec, ticket: Ticket, now: Moment) {
+    pub(super) fn insert(&mut self, spec: &Spec, ticket: Ticket, now: Moment) {
         // Drops the expired tickets, and any earlier one for this lock and share.
         self.take(spec, now);
         if self.0.len() == CAPACITY {
@@ -45,7 +45,7 @@ impl VacatedTickets {
     }
 
     /// Removes and returns the ticket for the lock and share of `spec`.
-    pub(crate) fn take(&mut self, spec: &Spec, now: Moment) -> Option<Ticket> {
+    pub(super) fn take(&mut self, spec: &Spec, now: Moment) -> Option<Ticket> {
         self.0.retain(|vacated| now < vacated.expires);
         let index =
             self.0.iter().position(|vacated| vacated.share == spec.share && vacated.keys == spec.keys)?;

@@ -1,0 +1,11 @@
+//! Acquires one lock. Start reading at [`wait`].
+
+pub(crate) mod acquisition;
+pub(crate) mod busy;
+mod claim;
+mod inherit;
+mod local_wait;
+pub(crate) mod pass;
+pub(crate) mod progress;
+pub(crate) mod try_acquire;
+pub(crate) mod wait;

@@ -1,0 +1,39 @@
+//! The invariants of the waitlist. This crate's tests check them whenever effects are applied.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::super::awaited::position;
+use super::Waitlist;
+use crate::lease::claim_time;
+
+/// The check reads every owner, so it would make the tests of long queues quadratic.
+const MAX_CHECKED_OWNERS: usize = 12;
+
+impl Waitlist {
+    pub(crate) fn check_invariants(&self) {
+        if self.owners.len() > MAX_CHECKED_OWNERS {
+            return;
+        }
+        let mut expected = BTreeMap::<_, Vec<_>>::new();
+        for (owner, pending) in self.owners.iter().filter(|(_, pending)| pending.is_waiter()) {
+            expected.entry(&pending.spec.keys).or_default().push((*owner, pending));
+        }
+        assert!(self.locks.locks().eq(expected.keys().copied()), "a lock is awaited while it has waiters");
+        let mut timers = BTreeSet::new();
+        for (keys, waiters) in expected {
+            let lock = self.locks.get(keys).unwrap();
+            let claim_times = waiters.iter().map(|(owner, pending)| (claim_time(pending.spec.lease), *owner));
+            assert_eq!(lock.claim_times, claim_times.collect(), "a lock knows all its waiters");
+            let waiting = waiters.iter().filter(|(_, pending)| pending.is_waiting());
+            let positions = waiting.map(|(owner, pending)| position(pending.ticket, *owner));
+            assert_eq!(lock.waiting, positions.collect(), "a lock orders its waiters that have no result");
+            let has_queued_waiter = waiters.iter().any(|(_, pending)| pending.is_queued());
+            assert!(
+                lock.recheck_at.is_some() || !has_queued_waiter,
+                "a lock with a queued waiter has a timer"
+            );
+            timers.extend(lock.recheck_at.map(|due| (due, keys.clone())));
+        }
+        assert_eq!(self.locks.timers, timers, "each timer is in the index once");
+    }
+}
