@@ -19,6 +19,10 @@ pub(super) fn position(ticket: Option<Ticket>, owner: u64) -> Position {
     (ticket.map_or(u64::MAX, |ticket| ticket.0), owner)
 }
 
+/// Orders requests and the events that ask for rechecks. Their times could be equal.
+#[derive(Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct EventCount(u64);
+
 /// This client's waiters for one lock. Exists while there is at least one.
 #[derive(Default)]
 pub(crate) struct AwaitedLock {
@@ -43,6 +47,10 @@ pub(crate) struct AwaitedLock {
     /// When the next recheck is due, which is also the lock's key in `AwaitedLocks::timers`. `None` until the timer is first
     /// set.
     pub(super) recheck_at: Option<Moment>,
+    /// The latest event that has asked for a recheck.
+    last_event: EventCount,
+    /// The timer has fired, but no waiter could repeat its request.
+    pub(super) has_skipped_recheck: bool,
     /// When this client's latest release of the lock was answered. A grant in an older reply may no longer exist.
     pub(super) released_at: Moment,
     /// The replies to requests that were sent up to this time are [stale](Self::is_stale).
@@ -100,8 +108,6 @@ impl AwaitedLock {
     }
 }
 
-/// Invariant: a lock has a timer from its first reply on, and every reply to its first waiter resets the timer.
-///
 /// The methods that set a timer return `true` if it is due before the recheck task wakes, which must then be
 /// notified.
 #[derive(Default)]
@@ -111,6 +117,7 @@ pub(crate) struct AwaitedLocks {
     pub(super) timers: BTreeSet<(Moment, Keys)>,
     /// When the recheck task wakes unless it is notified.
     next_wakeup: Moment,
+    pub(super) events: EventCount,
 }
 
 impl AwaitedLocks {
@@ -162,22 +169,42 @@ impl AwaitedLocks {
         due < self.next_wakeup
     }
 
+    /// Schedules the recheck that an event asks for. The replies to earlier requests cannot postpone it.
+    pub(super) fn recheck_by(&mut self, keys: &Keys, due: Moment) -> bool {
+        let Some(lock) = self.locks.get_mut(keys) else { return false };
+        self.events.0 += 1;
+        lock.last_event = self.events;
+        self.bring_forward(keys, due)
+    }
+
     /// Sets the lock's timer, but never postpones it. Each request tells the server by when the client will recheck,
     /// and the server may treat a client that is later as dead.
-    pub(super) fn recheck_by(&mut self, keys: &Keys, due: Moment) -> bool {
+    fn bring_forward(&mut self, keys: &Keys, due: Moment) -> bool {
         let is_earlier = self.get(keys).is_some_and(|lock| lock.recheck_at.is_none_or(|old| due < old));
         is_earlier && self.recheck_at(keys, due)
     }
 
-    /// Sets the lock's timer after a reply to `owner`. Only a reply to the first waiter postpones it. A lost queue
-    /// shows only when a waiter that was queued repeats its request, so the reply to a new waiter cannot replace a
-    /// recheck, and a stream of new waiters must not postpone it indefinitely.
-    pub(super) fn recheck_after_reply(&mut self, keys: &Keys, owner: u64, due: Moment) -> bool {
-        let first = self.get(keys).and_then(|lock| lock.waiting().next());
-        if first.is_none_or(|first| first == owner) {
+    /// Sets the lock's timer after the reply to a request that `owner` has `sent`.
+    pub(super) fn recheck_after_reply(
+        &mut self,
+        keys: &Keys,
+        owner: u64,
+        sent: EventCount,
+        due: Moment,
+    ) -> bool {
+        let Some(lock) = self.locks.get_mut(keys) else { return false };
+        let has_skipped_recheck = std::mem::take(&mut lock.has_skipped_recheck);
+        let is_first = lock.waiting().next().is_none_or(|first| first == owner);
+        if sent < lock.last_event {
+            // The reply may predate the event, so it cannot replace that event's recheck.
+            let at_once = Moment::default();
+            self.bring_forward(keys, if has_skipped_recheck { at_once } else { due })
+        } else if is_first {
             self.recheck_at(keys, due)
         } else {
-            self.recheck_by(keys, due)
+            // A lost queue shows only when a queued waiter repeats its request, so a stream of new waiters must not
+            // postpone that indefinitely.
+            self.bring_forward(keys, due)
         }
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::awaited::EventCount;
 use crate::backend::api::{Acquire, AcquireReply, LastContact, Mode, Reply, Ticket};
 use crate::base::{Kind, Moment, OwnerId};
 use crate::engine::state::spec::Spec;
@@ -22,6 +23,7 @@ pub(crate) struct Request {
     /// When this request was sent, or the first of the earlier ones whose outcome is still unknown. A lease in the
     /// reply may have begun with any of them, so its deadline counts from this time.
     pub(crate) first_sent: Moment,
+    pub(super) events_before: EventCount,
     /// The server process that will reply. The reply's clock anchor is stored for it, and applies only to the grants
     /// that it pushes. If this still names an earlier process, the anchor is of no use, and grants from the new process
     /// are claimed before they are used.

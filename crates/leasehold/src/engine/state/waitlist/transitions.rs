@@ -114,6 +114,7 @@ impl Waitlist {
             mode: if purpose == Purpose::Try { Mode::Try } else { Mode::Wait(pending.ticket) },
             liveness_interval: policy.liveness_interval(),
             first_sent: pending.begin_request(purpose, now),
+            events_before: self.locks.events,
             run_id: shard.run_id,
             round_trip: shard.round_trip,
             was_queued: pending.is_queued(),
@@ -155,7 +156,8 @@ impl Waitlist {
             Ok(reply) => self.apply_reply(request, reply, conditions),
             Err(error) => self.apply_error(request, error, conditions),
         };
-        effects.wake_recheck = recheck_at.is_some_and(|due| self.locks.recheck_after_reply(keys, owner, due));
+        effects.wake_recheck = recheck_at
+            .is_some_and(|due| self.locks.recheck_after_reply(keys, owner, request.events_before, due));
         effects.crowd = self.get(owner).and_then(|pending| pending.report_to_crowd(!request.was_queued));
 
         let Ok(Reply { body, .. }) = result else { return (effects, None) };
@@ -521,6 +523,7 @@ impl Waitlist {
             // The caller of a waiter without a ticket is still joining the queue.
             let is_idle = |owner: &u64| self.owners.get(owner).is_some_and(|pending| pending.is_idle());
             let owner = lock.with_ticket().find(is_idle);
+            lock.has_skipped_recheck = owner.is_none();
             if owner.is_some() {
                 return (effects, owner);
             }

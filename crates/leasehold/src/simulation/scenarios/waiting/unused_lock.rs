@@ -91,3 +91,24 @@ fn a_lock_with_a_live_waiter_is_not_unused_for_longer_than_promised() {
         });
     }
 }
+
+/// The first waiter's future is not polled, so its grant expires. The next waiter's reply shows the old holder's lease.
+#[test]
+fn a_reply_that_arrives_behind_a_grant_does_not_leave_the_lock_unused() {
+    for is_shared in [false, true] {
+        for delay in [0, 15, 200, 1_500].map(ms) {
+            Rig::run(async |rig| {
+                let handle = |lock: &Lock| if is_shared { permits(lock, 1, 1) } else { lock.clone() };
+                let lock = handle(&rig.lock);
+                let holder = hold(&handle(&other_lock(&rig).await)).await;
+                let mut unpolled = Box::pin(lock.acquire());
+                timeout(SHORT, &mut unpolled).await.unwrap_err();
+                rig.plan(if is_shared { "take" } else { "wait" }, [DelayReply(delay)]);
+                let waiter = rig.spawn(&lock);
+                sleep(PROMPT).await;
+                release(holder).await;
+                serve(CLAIM_TIME + ms(200), [waiter]).await;
+            });
+        }
+    }
+}

@@ -1,6 +1,7 @@
 //! Tests of the waitlist, without a clock or a backend.
 
 mod invariants;
+mod orders;
 mod pending;
 mod waiters;
 

@@ -71,9 +71,9 @@ fn only_the_first_waiter_postpones_the_timer() {
     assert_eq!(waiters.next_wakeup(), at(10));
     assert!(!waiters.recheck_at(&b, at(10)), "the task wakes then anyway");
     waiters.recheck_at(&b, at(50));
-    waiters.recheck_after_reply(&a, 2, at(20));
+    waiters.recheck_after_reply(&a, 2, waiters.events, at(20));
     assert_eq!(waiters.next_wakeup(), at(10));
-    waiters.recheck_after_reply(&a, 1, at(20));
+    waiters.recheck_after_reply(&a, 1, waiters.events, at(20));
     assert_eq!(waiters.next_wakeup(), at(20));
     assert_eq!(waiters.pop_due(at(19), at(99)), None);
     assert_eq!(waiters.pop_due(at(20), at(99)), Some(a));
