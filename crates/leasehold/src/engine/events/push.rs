@@ -179,7 +179,8 @@ fn invalidate(context: &Context, locks: &[String]) {
             context.wake_share_check.notify_one();
         }
     }
-    let effects = table.waitlist.on_invalidation(locks.iter().filter_map(|lock| Keys::from_key(lock)), now);
+    let effects =
+        table.waitlist.on_invalidation(locks.iter().filter_map(|lock| Keys::from_key(lock)), context.now());
     waitlist::unlock_and_apply(context, table, effects);
     context.wake_renewal.notify_one();
 }

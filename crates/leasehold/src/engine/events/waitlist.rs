@@ -1,6 +1,6 @@
 //! Applies replies and push messages to the waitlist.
 //!
-//! Each step locks the table, makes one transition, unlocks the table and applies the transition's effects.
+//! An event can take several steps. Each locks the table, makes one transition, unlocks the table and applies its effects.
 
 use std::task::Waker;
 use std::time::Duration;

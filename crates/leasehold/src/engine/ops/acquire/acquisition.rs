@@ -239,7 +239,7 @@ impl<'a> Acquisition<'a> {
         Ok(())
     }
 
-    /// Registers the owner as a waiter. This must precede any request that may join the queue, because a grant can
+    /// Registers the owner as a waiter. This must precede a request with `Purpose::Wait`, because a grant can
     /// arrive before the reply, and the client ignores grants for a pending owner that is not a waiter.
     pub(crate) fn become_waiter(&self) {
         self.context.table().waitlist.make_waiter(self.owner.count);
@@ -326,7 +326,8 @@ impl<'a> Acquisition<'a> {
 
     /// Stores an error that the call reports if it reaches its time limit.
     pub(super) fn note_error(&self, error: BackendError) -> Result<(), Error> {
-        self.context.table().waitlist.on_error(self.owner.count, error).ok_or_else(|| self.closed_error())
+        let noted = self.context.table().waitlist.on_error(self.owner.count, error);
+        noted.ok_or_else(|| self.closed_error())
     }
 
     /// Returns `true` if this call has not sent a request yet, and has had no error.

@@ -1,12 +1,12 @@
 //! Waits in a lock's queue. The steps are in the order in which they happen.
 //!
-//! 1. [`join_queue`] sends one request, which acquires the lock or joins its queue. A call does not depend on another
-//!    call, whose future may not be polled, so calls join in the order in which their requests reach the server.
+//! 1. [`join_queue`] acquires the lock or joins its queue. Calls join in the order in which their requests arrive.
 //! 2. [`next_turn`] sleeps until `events/waitlist` has given the owner a result, such as a grant.
 //! 3. At the time limit, [`withdraw_at_limit`] asks the cleanup task to leave the queue, and the call sleeps again.
 //! 4. [`accept_win`] starts the hold, or [`recover`] prepares another request.
 //!
-//! If the future is dropped at any step, its [`Acquisition`] cleans up.
+//! If the future is dropped at any step, its [`Acquisition`] cleans up. A call for a hot lock skips the steps 1 to 3,
+//! and waits in its client's *crowd* instead ([`local_wait`]).
 //!
 //! A client may have 100,000 sleeping waiters, so the steps before and after the sleep are boxed to keep their futures
 //! small. A client that *polls* gets no push messages, and learns of a grant from its rechecks.
@@ -94,7 +94,7 @@ async fn wait_within_limit(
 }
 
 /// Waits for the owner's turn and starts the hold. Queues again if the lease or grant turns out to be unusable. Returns
-/// `None` if the owner has withdrawn from the server's queue at the time limit.
+/// `None` if the owner has given up at the time limit.
 async fn wait_for_hold(
     acquisition: &mut Acquisition<'_>,
     mut progress: Option<&mut Progress<'_>>,

@@ -73,6 +73,10 @@ impl AwaitedLock {
         self.waiting.range(..position(None, 0)).map(|(_, owner)| *owner)
     }
 
+    pub(super) fn without_ticket(&self) -> impl Iterator<Item = u64> {
+        self.waiting.range(position(None, 0)..).map(|(_, owner)| *owner)
+    }
+
     /// Returns those of the [waiting](Self::waiting) owners whose ticket is at most `last`.
     pub(super) fn waiting_up_to(&self, last: Ticket) -> impl Iterator<Item = u64> {
         self.waiting.range(..=position(Some(last), u64::MAX)).map(|(_, owner)| *owner)

@@ -1,6 +1,6 @@
 //! Every transition of a pending owner and of its lock's timer, in the order of a wait.
 //!
-//! A transition does nothing for an owner that has left. Its call may have been dropped, or its client closed.
+//! Any event can concern an owner that has left, because its call was dropped or its client closed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -394,7 +394,7 @@ impl Waitlist {
         }
     }
 
-    /// Ends a withdrawal, unless its reply or a push message has brought a grant.
+    /// Ends a withdrawal for the cleanup task, unless its reply or a push message has brought a grant.
     pub(crate) fn on_withdrawn(&mut self, owner: u64, has_left_queue: bool) -> Effects {
         let Some(pending) = self.owners.get_mut(&owner) else { return Effects::default() };
         let Stage::Withdrawing = pending.stage else { return Effects::default() };
@@ -588,7 +588,7 @@ impl Waitlist {
                 && have_same_terms(&pending.spec, spec)
         };
         let owners: Vec<u64> =
-            lock.waiting().filter(|owner| self.get(*owner).is_some_and(is_unsent_call)).collect();
+            lock.without_ticket().filter(|owner| self.get(*owner).is_some_and(is_unsent_call)).collect();
         Effects::wake(owners.into_iter().filter_map(|owner| self.end_wait(owner, Turn::Recalled)))
     }
 
