@@ -284,6 +284,21 @@ impl Deployment {
         }
     }
 
+    /// Promotes the replica of a cluster's shard, and gives it the old primary's address. No connection is closed.
+    pub(in crate::simulation) async fn replace_primary(&mut self, shard: usize) {
+        let Shard { primary: old, replica: Some(new) } = self.shards[shard] else {
+            panic!("there is no replica")
+        };
+        self.wait_until_replicated().await;
+        for (machine, address) in [(old, self.address(new)), (new, self.address(old))] {
+            self.world.network().machines[machine].address = address;
+        }
+        self.shards[shard] = Shard { primary: new, replica: Some(old) };
+        self.world.network().set_primary(new, None);
+        self.world.network().set_primary(old, Some(new));
+        self.machines().for_each(|machine| self.inform(machine, ""));
+    }
+
     /// A Sentinel closes the connections of a server that it reconfigures.
     fn demote(&self, old: usize, new: usize, is_by_sentinel: bool) {
         self.inform(old, "");

@@ -112,6 +112,11 @@ impl RedisNode {
         self.state.encoder.is_cluster()
     }
 
+    /// Replaces the node's connections, with a growing delay if they keep reaching the same server.
+    pub(crate) fn note_demotion(&self) {
+        self.state.links.note_demotion();
+    }
+
     pub(crate) fn mark_cluster(&self) {
         self.state.encoder.mark_cluster();
     }

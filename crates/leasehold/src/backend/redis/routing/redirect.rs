@@ -56,11 +56,17 @@ pub(super) async fn route<T, F: Future<Output = Result<T>>>(
             Err(error) => classify(routes, &shard, error),
         };
         let follows = matches!(routes.connector.config.topology, Topology::Auto | Topology::Cluster);
+        let mut is_redirect_to_itself = false;
         lookup = match error.redirect.as_deref() {
             Some(Redirect::Replaced) => Lookup::Normal,
             Some(Redirect::Moved(address)) if follows => {
                 // A migration's target redirects only because it has an older or newer view than the source.
                 let address = resolve(routes, &shard, address).filter(|_| lookup != Lookup::Target);
+                // The address now belongs to a new primary, but the open connections still lead to the old one.
+                is_redirect_to_itself = address.as_ref() == Some(&shard.address);
+                if is_redirect_to_itself && let Some(node) = shard.opened() {
+                    node.note_demotion();
+                }
                 cluster::note_moved(routes, slot(keys), address.as_ref());
                 Lookup::Normal
             }
@@ -78,10 +84,17 @@ pub(super) async fn route<T, F: Future<Output = Result<T>>>(
         let now = routes.connector.now();
         let remaining = (*first_redirect.get_or_insert(now) + limit).since(now);
         if remaining.is_zero() {
-            let message = format!(
-                "the cluster is still moving slot {}; try again later, or finish its migration",
-                slot(keys)
-            );
+            let message = if is_redirect_to_itself {
+                format!(
+                    "{} redirects to its own address; check that this address leads to the primary",
+                    shard.address
+                )
+            } else {
+                format!(
+                    "the cluster is still moving slot {}; try again later, or finish its migration",
+                    slot(keys)
+                )
+            };
             return Err(BackendError::not_applied(BackendErrorKind::Refusing, message));
         }
         // The first redirections need no delay.

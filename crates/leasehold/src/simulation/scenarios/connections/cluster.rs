@@ -118,3 +118,36 @@ fn holds_on_all_shards_are_renewed_and_their_deletion_is_reported() {
         }
     });
 }
+
+#[test]
+fn a_hold_and_its_waiter_follow_an_address_that_has_moved_to_a_new_primary() {
+    for ack in [None, Some(Ack::replicas(1))] {
+        Fixture::run(Cluster, async |mut f| {
+            let builder = ack.into_iter().fold(f.builder(), crate::ClientBuilder::acknowledge);
+            let guard = hold(&f.connect(builder.clone()).await.lock("a").unwrap()).await;
+            let waiter = f.queue(&f.connect(builder).await.lock("a").unwrap()).await;
+            f.deployment.replace_primary(2).await;
+            sleep(LEASE * 2).await;
+            release(guard).await;
+            release(ends_within(MOMENT, waiter).await.unwrap()).await;
+        });
+    }
+}
+
+#[test]
+fn a_node_that_always_redirects_to_itself_causes_few_connections() {
+    Fixture::run(Cluster, async |f| {
+        let lock = f.lock(LEASE).await.no_wait();
+        release(hold(&lock).await).await;
+        f.deployment.change_view(SOURCE, |view| view.myself = "another:6379".to_owned());
+        f.take_attempts();
+        let started = Instant::now();
+        while started.elapsed() < SECOND * 60 {
+            for result in join_all((0..5).map(|_| lock.acquire())).await {
+                assert_fails(result, Unavailable, "to its own address");
+            }
+        }
+        let attempts = f.take_attempts();
+        assert!((2..=60).contains(&attempts), "{attempts} connections in a minute");
+    });
+}
