@@ -8,9 +8,10 @@ use crate::spawn::WRAPPER;
 
 /// The pages whose `ignore` examples need other dependencies. A project outside the workspace compiles them:
 /// `tests/libraries`, `tests/switching` and the crate that `.ci/testcontainers` creates.
-const PAGES_WITH_OWN_PROJECT: [&str; 5] = [
+const PAGES_WITH_OWN_PROJECT: [&str; 6] = [
     "docs/fencing.md",
     "docs/handlers.md",
+    "docs/reference/monitoring.md",
     "docs/reference/switching.md",
     "docs/reference/testcontainers.md",
     "docs/reference/tokens.md",

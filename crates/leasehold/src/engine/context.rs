@@ -11,8 +11,8 @@ use uuid::Uuid;
 
 use super::shutdown::ShutdownHooks;
 use super::state::{
-    CleanupQueue, Crowds, HoldEnding, Lateness, PendingReleases, ReleaseJob, ReleaseKind, SpawnedTasks,
-    Table, UnservedCall, WarningLimit, Watches,
+    BurstLimit, CleanupQueue, Crowds, HoldEnding, Lateness, PendingReleases, ReleaseJob, ReleaseKind,
+    SpawnedTasks, Table, UnservedCall, WarningLimit, Watches,
 };
 use crate::backend::api::{Admit, Backend, BackendError, Priority};
 use crate::base::{Arrival, Background, Backoff, Clock, Keys, Moment, OwnerId, Rng};
@@ -54,7 +54,7 @@ pub(crate) struct Context {
     pub(super) wake_watch: Notify,
     /// Wakes the check of shared holds when one of their records has changed.
     pub(super) wake_share_check: Notify,
-    /// The calls that wait in the client, because their lock is overloaded.
+    /// The calls that wait in the client, because their lock is hot.
     pub(super) crowds: Crowds,
     /// The locks whose state callers follow without acquiring them. The watch task reads them from the server.
     pub(super) watches: Mutex<Watches>,
@@ -66,6 +66,8 @@ pub(crate) struct Context {
     pub(super) failed_releases: Mutex<WarningLimit>,
     /// Limits how often the client warns that a waiting call retries because the server is unavailable.
     pub(super) outage_retries: Mutex<WarningLimit>,
+    /// Limits how often the client warns that a renewal has failed.
+    pub(super) holds_at_risk: Mutex<BurstLimit>,
     /// The mutex does not poison. A panic during an update can affect one owner, but must not stop all others.
     table: Arc<Mutex<Table>>,
     /// The counter that makes each of this client's owner IDs unique.
@@ -107,6 +109,7 @@ impl Context {
             abandoned_work: Mutex::default(),
             failed_releases: Mutex::default(),
             outage_retries: Mutex::default(),
+            holds_at_risk: Mutex::default(),
             table,
             next_owner: AtomicU64::new(1),
             process_id: background.process_id(),

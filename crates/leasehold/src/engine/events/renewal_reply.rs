@@ -2,13 +2,15 @@
 //!
 //! A hold's `schedule` decides when it is renewed.
 
+use std::sync::Arc;
+
 use tracing::{debug, trace, warn};
 
 use super::loss;
 use crate::backend::api::{BackendError, Ownership};
 use crate::base::{LostReason, Moment, metrics};
 use crate::engine::context::Context;
-use crate::engine::state::{Hold, TRACKING_DELAY};
+use crate::engine::state::{Hold, Record, TRACKING_DELAY};
 use crate::lease;
 
 /// Applies one result per owner, for a request that was sent at `sent`.
@@ -21,10 +23,11 @@ pub(crate) fn handle(
     let now = context.now();
     let mut changed = Vec::new();
     let mut lost = Vec::new();
+    let mut failed = Vec::new();
     let mut table = context.table();
     for (&owner, result) in owners.iter().zip(results) {
         // `update_hold` skips a hold that has ended, and otherwise reschedules it after the change.
-        table.update_hold(owner, |hold| match apply(context, hold, result, sent, now) {
+        table.update_hold(owner, |hold| match apply(context, hold, result, sent, now, &mut failed) {
             Ok(false) => {}
             Ok(true) => changed.push(hold.record.clone()),
             Err(reason) => lost.push((hold.record.clone(), reason)),
@@ -38,6 +41,31 @@ pub(crate) fn handle(
     for (record, reason) in lost {
         loss::lose(context, &record, reason);
     }
+    // This comes last, because the log's writer may block.
+    for failure in failed {
+        failure.log(context, now);
+    }
+}
+
+struct FailedRenewal {
+    record: Arc<Record>,
+    error: BackendError,
+    /// The hold's previous renewal has succeeded.
+    is_first: bool,
+}
+
+impl FailedRenewal {
+    fn log(self, context: &Context, now: Moment) {
+        let Self { record, error, is_first } = self;
+        let lock = record.keys.name();
+        let remaining = record.deadline().since(now);
+        let holds = if is_first { context.holds_at_risk.lock().count(now) } else { None };
+        if let Some(holds) = holds {
+            warn!(lock, owner = %record.owner, holds, ?remaining, fault = %error, "a renewal failed; the hold is at risk");
+        } else {
+            debug!(lock, owner = %record.owner, ?remaining, fault = %error, "a renewal failed");
+        }
+    }
 }
 
 /// Applies one result. Returns whether the hold's state has changed, or the reason why it is lost.
@@ -47,6 +75,7 @@ fn apply(
     result: Result<Ownership, BackendError>,
     sent: Moment,
     now: Moment,
+    failed: &mut Vec<FailedRenewal>,
 ) -> Result<bool, LostReason> {
     // The reply may be read after the deadline, but before the renewal task has expired the hold.
     if now >= schedule.deadline() {
@@ -88,12 +117,7 @@ fn apply(
             // Puts the hold at risk. `kind` is the kind of lease. A fixed lease ends at the same time whether or not
             // renewals succeed, so its expiry is not blamed on this failure.
             let changed = record.renewal_failed(schedule.kind());
-            let remaining = schedule.deadline().since(now);
-            if schedule.failures() == 1 {
-                warn!(lock, %owner, ?remaining, fault = %error, "a renewal failed; the hold is at risk");
-            } else {
-                debug!(lock, %owner, ?remaining, fault = %error, "a renewal failed again");
-            }
+            failed.push(FailedRenewal { record: record.clone(), error, is_first: schedule.failures() == 1 });
             Ok(changed)
         }
     }

@@ -36,5 +36,5 @@ pub(super) use table::{Due, Hold, Table};
 pub(super) use tracked::TRACKING_DELAY;
 pub(super) use usage::Usage;
 pub(crate) use usage::{IfAbandoned, WorkKind};
-pub(super) use warning_limit::WarningLimit;
+pub(super) use warning_limit::{BurstLimit, WarningLimit};
 pub(super) use watches::{Latest, Read, Watches};

@@ -26,3 +26,32 @@ impl WarningLimit {
         Some(std::mem::take(&mut self.events))
     }
 }
+
+/// Allows a few warnings per minute, of which the last shows the size of a burst of events.
+#[derive(Debug, Default)]
+pub(crate) struct BurstLimit {
+    interval_end: Moment,
+    events: u64,
+    /// The number of events at the last warning.
+    reported: u64,
+}
+
+impl BurstLimit {
+    /// Each of the first events gets its own warning.
+    const SINGLE_EVENTS: u64 = 3;
+    /// Another warning is due when the number of events has grown by this factor.
+    const GROWTH: u64 = 4;
+
+    /// Counts an event. If a warning is due, returns the number of events in the current minute.
+    pub(crate) fn count(&mut self, now: Moment) -> Option<u64> {
+        if now >= self.interval_end {
+            *self = Self { interval_end: now + INTERVAL, ..Self::default() };
+        }
+        self.events += 1;
+        if self.events > Self::SINGLE_EVENTS && self.events < self.reported * Self::GROWTH {
+            return None;
+        }
+        self.reported = self.events;
+        Some(self.events)
+    }
+}

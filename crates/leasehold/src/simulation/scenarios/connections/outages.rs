@@ -191,3 +191,21 @@ fn a_backend_closes_without_its_server_and_then_fails_at_once() {
         assert_eq!(error.kind, crate::backend::api::BackendErrorKind::Closed);
     });
 }
+
+#[test]
+fn an_outage_logs_a_few_warnings_for_holds_at_risk_and_one_for_each_loss() {
+    for (holds, last_warning) in [(1, "holds=1 "), (300, "holds=192 ")] {
+        Fixture::run(Cluster, async |f| {
+            // These names cannot share a batch.
+            let client = f.connect(f.builder().lease(SECOND * 6)).await;
+            let locks: Vec<_> = (0..holds).map(|n| client.lock(&format!("job {n}")).unwrap()).collect();
+            let guards = join_all(locks.iter().map(hold)).await;
+            f.freeze(f.deployment.machines(), true);
+            join_all(guards.iter().map(|guard| guard.lost())).await;
+            let trace = Trace::current();
+            let warnings = trace.count("the hold is at risk lock=\"job ");
+            assert!((1..=6).contains(&warnings), "{warnings} warnings");
+            assert_eq!((trace.count(last_warning), trace.count("lock lost lock=\"job ")), (1, holds));
+        });
+    }
+}
