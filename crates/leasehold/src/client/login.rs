@@ -56,6 +56,10 @@ impl<C> ClientBuilder<C> {
     /// Presents a client certificate to the server. Both the certificate `chain` and its unencrypted private `key`
     /// are PEM.
     ///
+    /// The bytes are read once, so new connections fail after the certificate has expired. If it is renewed while the
+    /// program runs, use [`Client::builder_from_fred`](crate::Client::builder_from_fred) with a rustls
+    /// `ResolvesClientCert` instead. The manual has a recipe in `docs/reference/deployments.md`.
+    ///
     /// `connect` fails with [`Invalid`](crate::ErrorKind::Invalid) if the URL does not use TLS, if either argument is
     /// malformed, or if the key does not match the certificate.
     #[cfg(any(feature = "tls-aws-lc", feature = "tls-ring"))]

@@ -15,7 +15,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair,
 use crate::topology::error_messages::assert_message;
 
 /// Returns the parameters that `openssl req -x509` uses, which mark the certificate as a CA.
-fn like_openssl(names: &[&str]) -> CertificateParams {
+pub(super) fn like_openssl(names: &[&str]) -> CertificateParams {
     let mut params =
         CertificateParams::new(names.iter().map(ToString::to_string).collect::<Vec<_>>()).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -23,12 +23,12 @@ fn like_openssl(names: &[&str]) -> CertificateParams {
 }
 
 /// Returns `true` if servers run in containers, where they cannot read the test's files.
-async fn skip_in_container() -> bool {
+pub(super) async fn skip_in_container() -> bool {
     Server::start().await.skip_in_container()
 }
 
 /// Starts a TLS server, with each of `settings` pointing to a file that contains `pem`.
-async fn start_with_file(mut builder: Builder, settings: &[&str], pem: &str) -> Server {
+pub(super) async fn start_with_file(mut builder: Builder, settings: &[&str], pem: &str) -> Server {
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{}.pem", fastrand::u64(..)));
     std::fs::write(&file, pem).unwrap();
     for setting in settings {

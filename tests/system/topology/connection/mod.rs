@@ -7,6 +7,7 @@ mod credentials;
 mod login;
 mod permissions;
 mod reconnect;
+mod renewed_certificate;
 mod storms;
 mod support;
 mod twemproxy;
