@@ -63,6 +63,8 @@
 #[cfg(any(feature = "redis", feature = "object-store"))]
 mod claim_id;
 mod conformance;
+#[cfg(any(feature = "redis", feature = "issue"))]
+mod connection;
 mod environment;
 mod error;
 mod gate;

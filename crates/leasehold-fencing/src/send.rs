@@ -1,15 +1,16 @@
-//! Sends a command through the user's fred client, to the cluster node that owns its key.
+//! Sends a command through a fred client, to the cluster node that owns its key.
 //!
 //! fred has one limit for resending a command after a lost connection and for following a `MOVED` redirection. The
 //! first could run a command twice, so the limit is one attempt, and this module follows redirections itself.
 
 use std::time::Duration;
 
-use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
 use fred::interfaces::{ClientLike, EventInterface};
 use fred::types::config::{Options, Server};
 use fred::types::{ClusterHash, ClusterStateChange, CustomCommand, Key, Value};
+
+use crate::connection::Connection;
 
 /// fred reloads its slot map after each redirection, so the second attempt normally reaches the owner.
 const MAX_ATTEMPTS: usize = 3;
@@ -28,10 +29,10 @@ pub(crate) enum Repeat {
     Never,
 }
 
-/// The client and the settings for one call.
+/// The connection and the settings for one call.
 #[derive(Clone, Copy)]
 pub(crate) struct Sender<'a> {
-    pub(crate) client: &'a Client,
+    pub(crate) connection: &'a Connection,
     pub(crate) timeout: Duration,
     pub(crate) repeat: Repeat,
 }
@@ -44,7 +45,7 @@ impl Sender<'_> {
         key: &[u8],
         arguments: Vec<Value>,
     ) -> Result<Value, Error> {
-        if !self.client.is_clustered() {
+        if !self.connection.client.is_clustered() {
             return self.once(command, arguments, Options::default()).await.map_err(explain);
         }
         let route = || Options { cluster_hash: Some(ClusterHash::from(key)), ..Options::default() };
@@ -68,9 +69,9 @@ impl Sender<'_> {
     /// Starts watching the connection to the owner of `key`. The future tells whether that connection is still in
     /// use. If so, fred cannot have dropped a command on it.
     fn watch_owner(self, key: &[u8]) -> impl Future<Output = bool> {
-        let mut reconnects = self.client.reconnect_rx();
-        let mut changes = self.client.cluster_change_rx();
-        let owner = Key::from(key).cluster_owner(self.client);
+        let mut reconnects = self.connection.client.reconnect_rx();
+        let mut changes = self.connection.client.cluster_change_rx();
+        let owner = Key::from(key).cluster_owner(&self.connection.client);
         async move {
             let Some(owner) = owner else { return false };
             let removed = ClusterStateChange::Remove(owner.clone());
@@ -108,8 +109,10 @@ impl Sender<'_> {
         let options = Options { max_attempts: Some(1), timeout, ..route };
         let command = CustomCommand::new_static(command, ClusterHash::FirstKey, false);
         // fred's future is large, and would be part of every caller's.
-        let client = self.client.with_options(&options);
-        Box::pin(client.custom(command, arguments)).await
+        let client = self.connection.client.with_options(&options);
+        Box::pin(client.custom(command, arguments))
+            .await
+            .inspect_err(|error| self.connection.reconnect_if_demoted(error))
     }
 }
 

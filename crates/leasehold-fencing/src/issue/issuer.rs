@@ -7,9 +7,11 @@ use std::time::Duration;
 use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
+use fred::types::config::Config;
 
 use super::error::IssueError;
 use super::key::counter_key;
+use crate::connection::Connection;
 use crate::repair::Reissue;
 use crate::script::{MAX_EXPIRY, Script};
 use crate::send::{Repeat, Sender};
@@ -44,11 +46,11 @@ const MAX_DIGITS: i64 = 20;
 ///
 /// ```no_run
 /// # use leasehold_fencing::*;
-/// # async fn run(client: fred::clients::Client)
+/// # async fn run(config: fred::types::config::Config)
 /// # -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::Issuer;
 ///
-/// let issuer = Issuer::new(client);
+/// let issuer = Issuer::connect(config).await?;
 /// let first = issuer.issue("reports", [1; 16]).await?;
 /// let second = issuer.issue("reports", [2; 16]).await?;
 /// assert!(second > first);
@@ -57,7 +59,7 @@ const MAX_DIGITS: i64 = 20;
 #[doc(alias("TokenGenerator", "sequencer"))]
 #[derive(Clone)]
 pub struct Issuer {
-    client: Client,
+    connection: Connection,
     timeout: Duration,
     /// How long counters are kept, or `None` for plain numbering.
     keep: Option<Duration>,
@@ -65,12 +67,35 @@ pub struct Issuer {
 }
 
 impl Issuer {
-    /// Creates an issuer. The client must be connected to a primary or to a cluster. For a cluster, configure it
-    /// with `max_redirections = 0`, or a slot migration can stop it permanently. `RedisFence` lists the other limits of
-    /// fred's cluster mode.
+    /// Connects to a primary or a cluster, and creates an issuer.
+    ///
+    /// The issuer recovers from a closed connection and from a failover, as `RedisFence::connect` describes.
+    /// `RedisFence` also lists the limits of fred's cluster mode.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the first attempt to connect fails or times out, or if it is called outside a tokio runtime.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future closes the connection.
+    pub async fn connect(config: Config) -> Result<Self, Error> {
+        Connection::open(config).await.map(Self::with_connection)
+    }
+
+    /// Creates an issuer with a client that you manage.
+    ///
+    /// Prefer [`connect`](Self::connect). The issuer never reconnects your client, and by default neither does fred.
+    ///
+    /// The client must be connected to a primary or to a cluster. For a cluster, configure it with
+    /// `max_redirections = 0`, or a slot migration can stop it permanently.
     #[must_use]
     pub fn new(client: Client) -> Self {
-        Self { client, timeout: Duration::from_secs(1), keep: Some(KEEP_COUNTERS), redisson: false }
+        Self::with_connection(Connection::borrowed(client))
+    }
+
+    fn with_connection(connection: Connection) -> Self {
+        Self { connection, timeout: Duration::from_secs(1), keep: Some(KEEP_COUNTERS), redisson: false }
     }
 
     /// Selects plain numbering: 1, 2, 3, ... with a counter that never expires.
@@ -82,9 +107,9 @@ impl Issuer {
     ///
     /// ```no_run
     /// # use leasehold_fencing::*;
-    /// # async fn run(client: fred::clients::Client)
+    /// # async fn run(config: fred::types::config::Config)
     /// # -> Result<(), Box<dyn std::error::Error>> {
-    /// let issuer = Issuer::new(client).plain();
+    /// let issuer = Issuer::connect(config).await?.plain();
     /// assert_eq!(issuer.issue("new-resource", [1; 16]).await?.sequence(), 1);
     /// # Ok(()) }
     /// ```
@@ -260,7 +285,7 @@ impl Issuer {
 
     fn sender(&self) -> Sender<'_> {
         // Issuing twice only leaves a gap in the sequence.
-        Sender { client: &self.client, timeout: self.timeout, repeat: Repeat::Harmless }
+        Sender { connection: &self.connection, timeout: self.timeout, repeat: Repeat::Harmless }
     }
 
     fn key(&self, resource: &str) -> Result<String, IssueError> {

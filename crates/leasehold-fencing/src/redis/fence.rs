@@ -7,9 +7,11 @@ use std::time::Duration;
 use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
+use fred::types::config::Config;
 
 use super::command::FencedCommand;
 use crate::claim_id::random_id;
+use crate::connection::Connection;
 use crate::error::FenceError;
 use crate::scope::Scope;
 use crate::script::{MAX_EXPIRY, Script};
@@ -30,11 +32,11 @@ static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fen
 ///
 /// ```no_run
 /// # use leasehold_fencing::*;
-/// # async fn run(client: fred::clients::Client, token: Token)
+/// # async fn run(config: fred::types::config::Config, token: Token)
 /// # -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::{FencedCommand, RedisFence};
 ///
-/// let fence = RedisFence::new(client, "orders");
+/// let fence = RedisFence::connect(config, "orders").await?;
 /// // Claims and reads in one round trip. Fails if the token is stale.
 /// let get = FencedCommand::new("GET").key("stock:{42}");
 /// let (claim, quantity) = fence.claim_and_call(&token, "mark:{42}", get).await?;
@@ -66,9 +68,7 @@ static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fen
 ///
 /// # Clusters
 ///
-/// Give the fence a clustered client of its own, with `max_redirections = 0` in its connection configuration.
-/// The fence then follows slot moves and failovers itself. With any other value, fred stops permanently at the
-/// first `ASK` redirection of a slot migration.
+/// With a clustered configuration, the fence follows slot moves and failovers.
 ///
 /// - The mark and the command's keys need the same hash tag. Otherwise the call fails with `CROSSSLOT` and nothing
 ///   runs.
@@ -80,13 +80,13 @@ static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fen
 ///
 /// The cluster mode of fred 10.1 has further limits, which the lock client avoids by doing its own routing:
 ///
-/// - `ASK` can give your own commands on the same client each other's replies.
+/// - If a node's host name moves to another node, calls for its shard fail until the old connection closes.
 /// - While one primary is down, calls to all shards time out until its replica is promoted.
 /// - A plain `redis://` URL is not detected as a cluster. Use `redis-cluster://`.
 #[doc(alias = "ValkeyFence")]
 #[derive(Clone)]
 pub struct RedisFence {
-    client: Client,
+    connection: Connection,
     scope: Scope,
     timeout: Duration,
     keep: Option<Duration>,
@@ -95,12 +95,50 @@ pub struct RedisFence {
 }
 
 impl RedisFence {
-    /// Creates a fence for tokens in [`scope`](crate#terms). The client must be connected to a primary,
-    /// because a replica's marks can be out of date.
+    /// Connects to a primary or a cluster, and creates a fence for tokens in [`scope`](crate#terms).
+    ///
+    /// The fence reconnects if its connection closes. It also reconnects, at most once a second, if the server replies
+    /// with `READONLY`, as the old primary does after a failover. A call that meets either fault returns the error.
+    ///
+    /// The connection runs on the current tokio runtime. Clones and claims share it, and it closes when the last of
+    /// them is dropped.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the first attempt to connect fails or times out, or if it is called outside a tokio runtime.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future closes the connection.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use leasehold_fencing::*;
+    /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+    /// use leasehold_fencing::fred::types::config::Config;
+    ///
+    /// let fence = RedisFence::connect(Config::from_url("redis://127.0.0.1")?, "orders").await?;
+    /// # Ok(()) }
+    /// ```
+    pub async fn connect(config: Config, scope: impl Into<Arc<str>>) -> Result<Self, Error> {
+        Ok(Self::with_connection(Connection::open(config).await?, scope))
+    }
+
+    /// Creates a fence for tokens in [`scope`](crate#terms), with a client that you manage.
+    ///
+    /// Prefer [`connect`](Self::connect). The fence never reconnects your client, and by default neither does fred.
+    ///
+    /// The client must be connected to a primary, because a replica's marks can be out of date. In a cluster, it needs
+    /// `max_redirections = 0`. Otherwise, a slot migration can mix up its replies and stop it permanently.
     #[must_use]
     pub fn new(client: Client, scope: impl Into<Arc<str>>) -> Self {
+        Self::with_connection(Connection::borrowed(client), scope)
+    }
+
+    fn with_connection(connection: Connection, scope: impl Into<Arc<str>>) -> Self {
         Self {
-            client,
+            connection,
             scope: Scope::new(scope),
             timeout: Duration::from_secs(1),
             keep: None,
@@ -127,11 +165,11 @@ impl RedisFence {
     ///
     /// ```no_run
     /// # use leasehold_fencing::*;
-    /// # async fn run(client: fred::clients::Client)
+    /// # async fn run(config: fred::types::config::Config)
     /// # -> Result<(), Box<dyn std::error::Error>> {
     /// use std::time::Duration;
     ///
-    /// let fence = RedisFence::new(client, "orders").keep_marks(Duration::from_secs(7 * 24 * 3600));
+    /// let fence = RedisFence::connect(config, "orders").await?.keep_marks(Duration::from_secs(7 * 24 * 3600));
     /// # Ok(()) }
     /// ```
     #[doc(alias = "ttl")]
@@ -280,7 +318,7 @@ impl RedisClaim {
         let resource = EncodedResource(self.token.resource()).to_string();
         let keep = self.fence.keep.map_or(0, |keep| keep.as_millis().max(1)).to_string();
         let repeat = if command.is_some() { Repeat::Never } else { Repeat::Harmless };
-        let sender = Sender { client: &self.fence.client, timeout: self.fence.timeout, repeat };
+        let sender = Sender { connection: &self.fence.connection, timeout: self.fence.timeout, repeat };
         let command = command.unwrap_or(FencedCommand { keys: Vec::new(), arguments: Vec::new() });
         if command.keys.iter().any(|key| **key == *self.mark) {
             // This is not refused, because a program may delete a mark when it knows that no stale holder is left.

@@ -17,9 +17,12 @@ const REDIRECTIONS: [u32; 2] = [5, 0];
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
+fn config(cluster: &Cluster) -> Config {
+    Config::from_url(&cluster.nodes()[0].admin_url().replacen("redis", "redis-cluster", 1)).unwrap()
+}
+
 async fn clustered(cluster: &Cluster, max_redirections: u32) -> Client {
-    let url = cluster.nodes()[0].admin_url().replacen("redis", "redis-cluster", 1);
-    let mut builder = Builder::from_config(Config::from_url(&url).unwrap());
+    let mut builder = Builder::from_config(config(cluster));
     builder.set_policy(ReconnectPolicy::new_constant(0, 20));
     builder.with_connection_config(|connection| connection.max_redirections = max_redirections);
     let client = builder.build().unwrap();
@@ -105,11 +108,11 @@ async fn the_first_call_after_a_slot_move_runs_once() {
 #[tokio::test]
 async fn the_recommended_client_survives_a_migration_and_a_failover() {
     let Some(cluster) = Cluster::start(2, 1).await else { return };
-    let redis = clustered(&cluster, 0).await;
     let source = cluster.primary_of("a").await;
     let target = cluster.primaries().await.into_iter().find(|node| *node != source).unwrap();
-    let claim = claim(&redis, "a").await;
-    let issuer = Issuer::new(redis.clone()).timeout(TIMEOUT);
+    let fence = RedisFence::connect(config(&cluster), "stock").await.unwrap().timeout(TIMEOUT);
+    let claim = fence.claim(&token("stock:1", 7, 1), "mark:{a}").await.unwrap();
+    let issuer = Issuer::connect(config(&cluster)).await.unwrap().timeout(TIMEOUT);
 
     // The source lacks the counter, so it replies with `ASK`.
     let migration = cluster.begin_migration("a", target).await;
@@ -125,6 +128,10 @@ async fn the_recommended_client_survives_a_migration_and_a_failover() {
     cluster.fail_over(cluster.replicas_of(target).await[0], Failover::Coordinated).await;
     cluster.wait_until_settled().await;
     assert_eq!(claim.call(increment("a")).await.unwrap().as_u64(), Some(2));
+
+    cluster.primary_of("a").await.admin().await.call(&["CLIENT", "KILL", "TYPE", "normal"]).await;
+    eventually("a write succeeds", TIMEOUT, async || claim.call(increment("a")).await.is_ok()).await;
+    eventually("a token is issued", TIMEOUT, async || issuer.issue("a", [1; 16]).await.is_ok()).await;
 }
 
 /// fred reports a command that it dropped with a demoted primary in the same way as a redirection.

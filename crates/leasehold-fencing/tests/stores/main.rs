@@ -17,6 +17,8 @@ mod http;
 mod issue;
 #[cfg(feature = "object-store")]
 mod object;
+#[cfg(all(feature = "issue", feature = "redis"))]
+mod recovery;
 #[cfg(feature = "redis")]
 mod redis;
 #[cfg(feature = "redis")]
