@@ -1,0 +1,59 @@
+//! The application code that each instance runs. It needs `leasehold`, `tokio`, and `leasehold-fencing` with the
+//! feature `redis`.
+
+use std::error::Error;
+use std::time::Duration;
+
+use leasehold::{Client, ConnectionInfo};
+use leasehold_fencing::{FencedCommand, RedisFence};
+
+type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
+
+/// How long a lock stays held after its holder dies. The default is 30 s; this is shorter to keep the example quick.
+const LEASE: Duration = Duration::from_secs(3);
+
+/// Creates the one client and the one fence of this process.
+pub(crate) async fn connect(url: &str) -> Result<(Client, RedisFence)> {
+    let client = Client::builder(url).lease(LEASE).connect().await?;
+    let config = ConnectionInfo::from_url(url)?.to_fred_config()?;
+    Ok((client, RedisFence::connect(config, "lock:export").await?))
+}
+
+/// Waits for the lock of the export `id`, and writes the pages that are still missing.
+///
+/// Call it on several instances, so that one takes over if the holder dies. It is safe to call again after an error.
+///
+/// The next holder renders an interrupted page again. Any output of `render` outside the fence, such as a file or an
+/// upload, must therefore be safe to repeat, even by a former holder that wakes up late.
+pub(crate) async fn export<F: Future<Output = Result<String>>>(
+    client: &Client,
+    fence: &RedisFence,
+    id: &str,
+    pages: u64,
+    render: impl Fn(u64) -> F,
+) -> Result<()> {
+    // The braces are a hash tag, which keeps both keys in one slot of a cluster.
+    let hash = format!("export:{{{id}}}");
+    let mark = format!("mark:export:{{{id}}}");
+    let lock = client.lock(&format!("lock:export:{id}"))?;
+
+    // If the lock is lost, `run` drops the work at its next await and fails with `Lost`.
+    let work = lock.run(|held| async move {
+        // After the claim, no earlier holder can move the checkpoint.
+        let read = FencedCommand::new("HGET").key(&hash).arg("checkpoint");
+        let (claim, checkpoint) = fence.claim_and_call(&held.token(), &mark, read).await?;
+        let saved = checkpoint.convert::<Option<u64>>()?.unwrap_or(0);
+
+        for page in saved + 1..=pages {
+            if held.is_stop_requested() {
+                break;
+            }
+            let content = render(page).await?;
+            // One command stores the page and its checkpoint, so a crash cannot separate them.
+            let save = FencedCommand::new("HSET").key(&hash).arg(format!("page:{page}")).arg(content);
+            claim.call(save.arg("checkpoint").arg(page.to_string())).await?;
+        }
+        Ok(())
+    });
+    work.await?.into_result()
+}
