@@ -23,10 +23,13 @@ use crate::token::Token;
 /// | Token | Response |
 /// |---|---|
 /// | missing | 428 Precondition Required |
-/// | malformed, repeated or for another resource | 400 Bad Request |
+/// | malformed, repeated or outside the scope | 400 Bad Request |
 /// | stale or duplicate (needs a [gate](Self::gate)) | 412 Precondition Failed, with the stored sequence in a problem+json body |
 ///
 /// The handler gets the [`Token`] from the request's extensions. In axum, use `Extension<Token>`.
+///
+/// **The layer does not compare the token with the path.** If the scope covers several resources, the handler must
+/// check [`Token::resource`]. Otherwise, the token of `orders:42` can change order 43.
 ///
 /// Each rejection has its own [problem type](super::problem()). Every response gets `Vary: Fence-Token` in
 /// addition to the handler's own `Vary`. A cached response does not claim the resource, so also set

@@ -60,7 +60,7 @@ impl Held {
     /// # async fn main() -> Result<(), leasehold::Error> {
     /// # let client = leasehold::memory::Store::new().client();
     /// # let guard = client.lock("report")?.acquire().await?;
-    /// let header = ("Fencing-Token", guard.token().to_string());
+    /// let header = ("Fence-Token", guard.token().to_string());
     /// # Ok(()) }
     /// ```
     #[doc(alias("fencing_token"))]
