@@ -119,13 +119,13 @@ impl SeenHold {
     }
 
     /// Estimates the time since the last renewal or the acquisition from the remaining lease. The estimate is off
-    /// for an unclaimed grant and for a hold that was extended.
+    /// for a hold that was extended, and is at most the hold's age.
     #[must_use]
     pub fn renewed_ago(&self) -> Option<Duration> {
-        match (self.holder.lease(), self.remaining) {
-            (Some(lease), Remaining::For(remaining)) => Some(lease.saturating_sub(remaining)),
-            _ => None,
-        }
+        let Remaining::For(remaining) = self.remaining else { return None };
+        let estimate = self.holder.lease()?.saturating_sub(remaining);
+        // An unclaimed grant has never had its full lease.
+        Some(self.holder.held_for().map_or(estimate, |age| estimate.min(age)))
     }
 
     /// Returns the length of the queue.

@@ -92,3 +92,16 @@ fn grant_for_a_finished_owner_is_released_once() {
         }
     });
 }
+
+#[test]
+fn an_unclaimed_grant_is_not_reported_as_renewed_before_it_began() {
+    Rig::run(async |rig| {
+        let holder = rig.holder(LEASE).await;
+        let mut unpolled = Box::pin(rig.lock.acquire());
+        timeout(SHORT, &mut unpolled).await.unwrap_err();
+        release(holder).await;
+        sleep(SECOND).await;
+        let seen = rig.lock.inspect().await.unwrap();
+        assert_eq!(seen.held().unwrap().renewed_ago().unwrap().as_secs(), 1);
+    });
+}
