@@ -46,7 +46,7 @@ pub(crate) async fn export<F: Future<Output = Result<String>>>(
 
         for page in saved + 1..=pages {
             if held.is_stop_requested() {
-                break;
+                return Err(format!("the export was asked to stop before page {page}").into());
             }
             let content = render(page).await?;
             // One command stores the page and its checkpoint, so a crash cannot separate them.
