@@ -251,12 +251,20 @@ async fn setting_delays_or_prevents_the_end_of_a_frozen_session() {
 #[tokio::test]
 async fn waiting_call_gives_way_to_a_newer_one() {
     let Some((pool, _database)) = databases::postgres().await else { return };
+    // Otherwise, either call would end the open transaction on a slow machine.
+    let pool = pool_with(&pool, &[("leasehold.frozen_timeout", "off")]).await;
     let mut busy = PgFence::new("orders").begin(&pool, &token("orders/1", 7, 1)).await.unwrap();
     let session = session_name(&mut busy).await;
     let [older, newer] = [8, 9].map(|sequence| token("orders/1", sequence, 2));
     let mut newer = Box::pin(Claimant::Function.claim(&pool, &newer));
+    let older = async {
+        // Each call leaves the queue once a second to look for other waiters. Calls that start together would do so at
+        // the same instant, and could keep missing each other.
+        sleep(Duration::from_millis(500)).await;
+        Claimant::Function.claim(&pool, &older).await
+    };
     tokio::select! {
-        outcome = Claimant::Function.claim(&pool, &older) => assert_blocked_by(outcome, &session),
+        outcome = older => assert_blocked_by(outcome, &session),
         outcome = &mut newer => panic!("{outcome:?}"),
     }
     drop(busy);
