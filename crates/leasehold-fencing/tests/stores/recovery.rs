@@ -87,7 +87,8 @@ async fn the_wrapped_error_of_redis_6_causes_a_reconnection() {
 async fn only_an_owned_client_is_reconnected_and_at_most_once_a_second() {
     let primary = Server::dedicated().await;
     let replica = primary.replica().await;
-    let (to_owned, to_borrowed) = (Relay::to(&replica), Relay::to(&replica));
+    let to_owned = Relay::to(&replica);
+    let to_borrowed = Relay::to(&replica);
     let owned = issuer(config(&replica, &to_owned.address())).await;
     let borrowed = Issuer::new(client_at(&url(&replica, &to_borrowed.address())).await).timeout(TIMEOUT);
     let start = Instant::now();

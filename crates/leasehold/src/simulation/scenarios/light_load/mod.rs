@@ -207,7 +207,8 @@ impl Service {
             }
         };
         let calls = Calls::default();
-        let (process, shared) = (peer.process.clone(), calls.clone());
+        let process = peer.process.clone();
+        let shared = calls.clone();
         peer.process.spawn(async move {
             let mut rng = fastrand::Rng::with_seed(seed);
             let started = Instant::now();
