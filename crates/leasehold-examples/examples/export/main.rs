@@ -7,10 +7,11 @@
 //! cargo run -p leasehold-examples --example export -- redis://127.0.0.1   # uses your server
 //! ```
 //!
-//! `service.rs` is the application code. `scenario.rs` only interrupts the processes and checks the result. It needs
-//! the Unix command `kill`.
+//! `docs/examples/export.rs` is the application code. `scenario.rs` only interrupts the processes and checks the
+//! result. It needs the Unix command `kill`.
 
 mod scenario;
+#[path = "../../../../docs/examples/export.rs"]
 mod service;
 
 use std::error::Error;

@@ -1,5 +1,7 @@
-//! The application code that each instance runs. It needs `leasehold`, `tokio`, and `leasehold-fencing` with the
-//! feature `redis`.
+// A long export that saves fenced checkpoints, and resumes on another instance. It needs `leasehold`, `tokio`, and
+// `leasehold-fencing` with the feature `redis`.
+//
+// `cargo run -p leasehold-examples --example export` runs it through a kill and a pause of its holder.
 
 use std::error::Error;
 use std::time::Duration;
@@ -22,6 +24,7 @@ pub(crate) async fn connect(url: &str) -> Result<(Client, RedisFence)> {
 /// Waits for the lock of the export `id`, and writes the pages that are still missing.
 ///
 /// Call it on several instances, so that one takes over if the holder dies. It is safe to call again after an error.
+/// A request to stop affects only the current holder, so a waiting instance continues the export.
 ///
 /// The next holder renders an interrupted page again. Any output of `render` outside the fence, such as a file or an
 /// upload, must therefore be safe to repeat, even by a former holder that wakes up late.
@@ -46,7 +49,8 @@ pub(crate) async fn export<F: Future<Output = Result<String>>>(
 
         for page in saved + 1..=pages {
             if held.is_stop_requested() {
-                return Err(format!("the export was asked to stop before page {page}").into());
+                // `into_result` then fails with `Stopped`.
+                break;
             }
             let content = render(page).await?;
             // One command stores the page and its checkpoint, so a crash cannot separate them.
