@@ -128,6 +128,7 @@ async fn delegate(context: &Context, crowd: &Arc<Crowd>, spec: Arc<Spec>, is_onl
         biased;
         turn = wait_for_turn(&mut delegate, None, &mut retry) => turn,
         () = until_it_blocks_others(context, crowd, &spec) => Ok(Turn::Withdrawn),
+        () = crowd.dismiss_delegate.notified() => Ok(Turn::Withdrawn),
     };
     crowd.state().remove_delegate();
     crowd.wake_task.notify_one();
@@ -138,7 +139,7 @@ async fn delegate(context: &Context, crowd: &Arc<Crowd>, spec: Arc<Spec>, is_onl
             let round_trip = context.backend.status(&spec.keys).round_trip;
             crowd.state().note_turn(found_room, context.now().since(started), round_trip);
             let next = offer(context, crowd, &spec, delegate.owner.count).await;
-            // A free lock with no further calls is no longer overloaded.
+            // A free lock with no further calls is no longer hot.
             if found_room && crowd.state().is_empty() { Next::End } else { next }
         }
         Ok(Turn::Withdrawn | Turn::Recalled) => Next::Continue,

@@ -131,10 +131,15 @@ impl Drop for Place<'_> {
         let weight = state.weight();
         let sender = state.remove_call(arrival, unserved, context.now());
         let was_last = state.is_empty();
+        let has_surplus_delegate = state.has_surplus_delegate();
         // Dropping the sender can wake a task, so the crowd is unlocked first.
         drop(state);
         if sender.is_some() {
             context.note_unserved(UnservedCall { spec, unserved, weight, started: arrival.at });
+            // If the delegates all left at the end of the crowd, other clients would measure that as a heavy load.
+            if has_surplus_delegate {
+                crowd.dismiss_delegate.notify_last();
+            }
         }
         if was_last {
             crowd.wake_task.notify_one();

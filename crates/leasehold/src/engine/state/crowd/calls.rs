@@ -55,6 +55,8 @@ pub(crate) struct Crowd {
     pub(crate) wake_task: Notify,
     /// Wakes the calls that wait for news of the lock.
     pub(crate) news: Notify,
+    /// Each notification makes one delegate leave the server's queue.
+    pub(crate) dismiss_delegate: Notify,
 }
 
 pub(crate) struct CrowdState {
@@ -113,7 +115,12 @@ impl Crowd {
             joined_at: now,
             status: LockStatus::default(),
         };
-        Self { state: Mutex::new(state), wake_task: Notify::new(), news: Notify::new() }
+        Self {
+            state: Mutex::new(state),
+            wake_task: Notify::new(),
+            news: Notify::new(),
+            dismiss_delegate: Notify::new(),
+        }
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, CrowdState> {
@@ -204,6 +211,11 @@ impl CrowdState {
         self.calls.is_empty()
     }
 
+    /// Returns `true` if a delegate has no call, and can get none because the lock is no longer hot.
+    pub(crate) fn has_surplus_delegate(&self) -> bool {
+        !self.is_hot() && self.delegates > self.calls.len() as u64
+    }
+
     pub(crate) fn status(&self) -> &LockStatus {
         &self.status
     }
@@ -287,7 +299,9 @@ impl CrowdState {
         self.delegates += 1;
         let mut spec = self.spec.clone();
         // Admitted calls must keep one delegate. Further ones only make the crowd faster, and may be refused.
-        if self.is_admitted && self.delegates == 1 && spec.max_waiters > 0 {
+        // Once the lock is no longer hot, each call needs a delegate, or new calls would keep overtaking it.
+        let is_needed = self.delegates == 1 || !self.is_hot();
+        if self.is_admitted && is_needed && spec.max_waiters > 0 {
             Arc::make_mut(&mut spec).max_waiters = 0;
         }
         (spec, self.delegates == 1)

@@ -41,6 +41,34 @@ fn patient_waiters_do_not_keep_a_crowd_alive_after_another_clients_rush() {
     assert!(results.served >= 140 && results.unserved == 0, "{results:?}");
 }
 
+/// Delegates that all left at the end of their crowd would look like a heavy load to other clients.
+#[test]
+fn the_delegates_of_an_ending_crowd_leave_with_their_calls() {
+    Scene::run(Layout::Standalone, async |mut scene| {
+        let service = service(1, 60, ms(400), Wait::TimeLimit(SECOND));
+        let peer = scene.peer("shop", scene.deployment.builder()).await;
+        service.start_calls(&peer, service.instances[0], 0, Duration::MAX);
+        service.disturb(&mut scene, Disturbance::Rush(ms(600)), &peer, &peer).await;
+        sleep(SECOND * 2).await;
+        let mut waiters = Vec::new();
+        for _ in 0..40 {
+            let seen = service.lock(&peer, Share::LOCK).inspect().await.unwrap();
+            waiters.push(seen.held().unwrap().waiters());
+            sleep(ms(200)).await;
+        }
+        assert_eq!(waiters[0], 1, "the rush has formed a crowd");
+        assert!((50..85).contains(waiters.iter().max().unwrap()), "{waiters:?}");
+    });
+}
+
+#[test]
+fn max_waiters_does_not_delay_the_calls_of_an_ending_crowd() {
+    let service = Service { max_waiters: Some(25), ..service(2, 70, ms(130), Wait::Unlimited) };
+    for results in service.run(Some(Disturbance::Rush(ms(600)))) {
+        assert!(results.served > 0 && results.longest_call < SECOND * 4, "{results:?}");
+    }
+}
+
 #[test]
 fn max_waiters_bounds_the_wait_of_every_call() {
     let service = Service { max_waiters: Some(10), ..service(6, 30, ms(400), Wait::Unlimited) };
