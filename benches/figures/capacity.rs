@@ -50,9 +50,7 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     add_loads(&mut table, cluster.nodes(), ", three shards", results).await?;
 
     // A lock with the default lease is renewed every 10 s.
-    for (phrase, row) in [("held per server", "Renewals"), ("held per shard", "Renewals, three shards")] {
-        results.phrase(phrase, format_number(table.number(row, LIMIT) * 10.0));
-    }
+    results.phrase("held per server", format_number(table.number("Renewals", LIMIT) * 10.0));
     results.table("capacity", table.clone());
 
     let over_floor = table.number("Pairs, 4 tasks", CLIENT) / table.number("Bare fred, 4 tasks", CLIENT);

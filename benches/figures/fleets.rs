@@ -32,10 +32,10 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let subjects = if results.quick { &[Subject::Lock][..] } else { &[Subject::Lock, Subject::Rslock][..] };
     for (topology, cluster) in [("one server", false), ("cluster", true)] {
         let mut table = empty_table();
-        let one_name = capacity(Settings { cluster, ..BASE }).await?;
-        let one_item = capacity(Settings { cluster, hold: ITEMS.hold, ..BASE }).await?;
-        table.push("Lock, capacity", one_name.cells());
-        table.push("Lock, capacity of one of the 50 names", one_item.cells());
+        let one_name = eight_callers(Settings { cluster, ..BASE }).await?;
+        let one_item = eight_callers(Settings { cluster, hold: ITEMS.hold, ..BASE }).await?;
+        table.push("Lock, 8 callers", one_name.cells());
+        table.push("Lock, 8 callers for one of the 50 names", one_item.cells());
         for &subject in subjects {
             for &(load, settings) in rows {
                 let label = format!("{}, {load}", subject.name());
@@ -48,8 +48,8 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
                     finished => finished.ok().transpose()?,
                 };
                 if subject == Subject::Lock {
-                    let capacity = if settings.names == 1 { &one_name } else { &one_item };
-                    check_targets(outcome.as_ref(), capacity, &format!("{load}, {topology}"), results);
+                    let baseline = if settings.names == 1 { &one_name } else { &one_item };
+                    check_targets(outcome.as_ref(), baseline, &format!("{load}, {topology}"), results);
                 }
                 table.push(&label, outcome.as_ref().map_or_else(unfinished, Outcome::cells));
             }
@@ -61,7 +61,7 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
 }
 
 /// Keeps eight calls for one name running, so that the lock is always busy and no call gives up.
-async fn capacity(settings: Settings) -> Result<Outcome, Failure> {
+async fn eight_callers(settings: Settings) -> Result<Outcome, Failure> {
     sale::measure(Settings { rate: 2_000, max_calls: Some(8), seconds: 3, ..settings }).await
 }
 
@@ -69,10 +69,10 @@ fn unfinished() -> [Cell; 8] {
     std::array::from_fn(|column| Cell::Text(if column == 0 { "did not finish" } else { "–" }.into()))
 }
 
-fn check_targets(outcome: Option<&Outcome>, capacity: &Outcome, case: &str, results: &mut Results) {
+fn check_targets(outcome: Option<&Outcome>, baseline: &Outcome, case: &str, results: &mut Results) {
     let per_name = |outcome: &Outcome| outcome.holds_per_second() / f64::from(outcome.settings.names);
-    let share = outcome.map_or(0.0, |outcome| per_name(outcome) / per_name(capacity));
-    results.target(&format!("Fleets, holds vs the capacity ({case})"), share, "×", AtLeast(0.9), "");
+    let share = outcome.map_or(0.0, |outcome| per_name(outcome) / per_name(baseline));
+    results.target(&format!("Fleets, holds vs 8 callers ({case})"), share, "×", AtLeast(0.9), "");
     if let Some(outcome) = outcome.filter(|outcome| outcome.settings.names == 1) {
         let other_p99 = outcome.other_p99.unwrap_or(f64::NAN);
         results.target(&format!("Fleets, server CPU ({case})"), outcome.server_cpu, " %", AtMost(25.0), "");

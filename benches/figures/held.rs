@@ -1,4 +1,7 @@
 //! Holds and renews more and more locks in one client. Measures the time and memory per lock.
+//!
+//! A figure in × is the time of an operation, divided by its time on an empty server. *In bulk* means one more batch of
+//! locks. *Another pair* is a pair on a free lock by the same client.
 
 use std::ops::Range;
 use std::time::{Duration, Instant};

@@ -67,7 +67,7 @@ pub(crate) const BENCHMARKS: [Benchmark; 15] = [
     Benchmark::new("overload", 220, |results| Box::pin(overload::measure(results))).beside(&overload::PEERS),
     Benchmark::new("arrivals", 220, |results| Box::pin(arrivals::measure(results))).beside(&arrivals::PEERS),
     Benchmark::new("fleets", 260, |results| Box::pin(fleets::measure(results))).beside(&fleets::PEERS),
-    Benchmark::new("orders", 180, |results| Box::pin(orders::measure(results))).beside(&orders::PEERS),
+    Benchmark::new("orders", 320, |results| Box::pin(orders::measure(results))).beside(&orders::PEERS),
     Benchmark::new("server_cost", 160, |results| Box::pin(server_cost::measure(results)))
         .beside(&server_cost::PEERS),
     Benchmark::new("held", 110, |results| Box::pin(held::measure(results))),

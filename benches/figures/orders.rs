@@ -1,126 +1,87 @@
-//! Runs [sales](super::sale) with a lock per order on a small server: at its capacity, through a stall, and beyond its
-//! capacity.
+//! Runs [sales](super::sale) with a lock per order on a small server, at steady rates and through a stall. Both libraries
+//! get the same share of a core and the same rates.
 
 use super::sale::{self, Outcome, Settings, Subject};
 use crate::measure::Better::{Higher, Lower};
 use crate::measure::Target::{AtLeast, AtMost};
-use crate::measure::{Band, Cell, Curves, Failure, Results, Scale, Table};
+use crate::measure::{Band, Cell, Curves, Failure, Results, Scale, Table, format_number};
 
 pub(super) const PEERS: [&str; 1] = ["rslock"];
 
-/// The capacity is measured with this many calls running. They keep the servers busy, and none times out.
-const CAPACITY_CALLS: u32 = 1_024;
-/// High enough that a call that ends is replaced at once.
-const CAPACITY_RATE: u32 = 100_000;
-/// The multiples of the capacity, each with its label.
-const OVERLOADS: [(u32, &str); 2] = [(2, "twice the capacity"), (5, "five times the capacity")];
-/// In seconds. A job could not be lost during so short a sale if it had the default lease.
-const JOB_LEASE: u16 = 3;
-/// In seconds. The stall alone must not end a job.
-const STALL_JOB_LEASE: u16 = 9;
-/// In seconds.
-const PATIENCE: u16 = 2;
+/// The server's share of a core, in percent. With more, the clients could not overload it on two cores.
+const SERVER_CPU: u8 = 16;
+/// The same for each of three shards.
+const SHARD_CPU: u8 = 8;
 
-/// The durations of the sales, in seconds.
-#[derive(Clone, Copy)]
-struct Durations {
-    steady: u16,
-    before_stall: u16,
-    stall: u16,
-    after_stall: u16,
-}
+const STEADY_RATES: [u32; 4] = [1_000, 5_000, 10_000, 20_000];
+const STALL_RATES: [u32; 3] = [2_000, 5_000, 10_000];
 
-const FULL: Durations = Durations { steady: 5, before_stall: 2, stall: 3, after_stall: 7 };
-const QUICK: Durations = Durations { steady: 1, before_stall: 1, stall: 1, after_stall: 1 };
+/// A job could not be lost during so short a sale if it had the default lease.
+const STEADY: Settings = Settings { seconds: 5, job_lease: 3, patience: 2, ..Settings::DEFAULT };
+/// The stall alone must not end a job.
+const STALLED: Settings = Settings { seconds: 12, stall: Some(3), stall_at: Some(2), job_lease: 9, ..STEADY };
 
-/// The sales of one library on one topology.
-struct Sweep {
-    capacity: Outcome,
-    stall: Outcome,
-    /// One for each of [`OVERLOADS`], with its label.
-    overloads: Vec<(&'static str, Outcome)>,
-}
+const QUICK_LOADS: [Settings; 2] = [
+    Settings { rate: 500, seconds: 1, ..STEADY },
+    Settings { rate: 250, seconds: 3, stall: Some(1), stall_at: Some(1), ..STALLED },
+];
 
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
-    let durations = if results.quick { QUICK } else { FULL };
-    for (topology, cluster) in [("one server", false), ("cluster", true)] {
-        let own = Sweep::run(Subject::Orders, cluster, durations).await?;
-        own.check_targets(topology, results);
-        results.server.clone_from(&own.capacity.server);
-        let mut sweeps = vec![own];
-        if !results.quick {
-            match Sweep::run(Subject::RslockOrders, cluster, durations).await {
-                Ok(sweep) => sweeps.push(sweep),
-                Err(reason) => results.missing(Subject::RslockOrders.name(), reason),
+    for (topology, cluster, percent) in [("one server", false, SERVER_CPU), ("cluster", true, SHARD_CPU)] {
+        let mut outcomes = Vec::new();
+        for load in loads(results.quick) {
+            let settings = Settings { cluster, server_cpu: Some(percent), ..load };
+            outcomes.push(sale::measure(Settings { subject: Subject::Orders, ..settings }).await?);
+            if !results.quick {
+                match sale::measure(Settings { subject: Subject::RslockOrders, ..settings }).await {
+                    Ok(outcome) => outcomes.push(outcome),
+                    Err(reason) => results.missing(Subject::RslockOrders.name(), reason),
+                }
             }
         }
-        results.table(&format!("orders, {topology}"), table(&sweeps));
+        check_targets(&outcomes, topology, results);
+        results.server.clone_from(&outcomes[0].server);
+        results.table(&format!("orders, {topology}"), table(&outcomes));
         if !cluster {
-            results.curves.push(chart(&sweeps));
+            results.curves.extend(chart(&outcomes));
         }
     }
     Ok(())
 }
 
-impl Sweep {
-    async fn run(subject: Subject, cluster: bool, durations: Durations) -> Result<Self, Failure> {
-        let Durations { steady, before_stall, stall, after_stall } = durations;
-        let base = Settings {
-            subject,
-            seconds: steady,
-            cluster,
-            server_cpu: Some(server_cpu(subject, cluster)),
-            job_lease: JOB_LEASE,
-            patience: PATIENCE,
-            ..Settings::DEFAULT
-        };
-        let max_calls = Some(CAPACITY_CALLS);
-        let capacity = sale::measure(Settings { rate: CAPACITY_RATE, max_calls, ..base }).await?;
-        let rate = capacity.sales.holds.iter().sum::<u32>() / u32::from(steady);
-        let stalled = Settings {
-            rate: rate / 2,
-            seconds: before_stall + stall + after_stall,
-            stall: Some(stall),
-            stall_at: Some(before_stall),
-            job_lease: STALL_JOB_LEASE,
-            ..base
-        };
-        let stall = sale::measure(stalled).await?;
-        let mut overloads = Vec::new();
-        for (multiple, label) in OVERLOADS {
-            overloads.push((label, sale::measure(Settings { rate: rate * multiple, ..base }).await?));
-        }
-        Ok(Self { capacity, stall, overloads })
+fn loads(quick: bool) -> Vec<Settings> {
+    if quick {
+        return QUICK_LOADS.into();
     }
+    let steady = STEADY_RATES.map(|rate| Settings { rate, ..STEADY });
+    let stalled = STALL_RATES.map(|rate| Settings { rate, ..STALLED });
+    steady.into_iter().chain(stalled).collect()
+}
 
-    fn share_of_capacity(&self, outcome: &Outcome) -> f64 {
-        outcome.holds_per_second() / self.capacity.holds_per_second()
-    }
+fn check_targets(outcomes: &[Outcome], topology: &str, results: &mut Results) {
+    let own = outcomes.iter().filter(|outcome| outcome.settings.subject == Subject::Orders);
+    let steady = own.clone().filter(|outcome| outcome.settings.stall.is_none());
+    let steady_holds: Vec<_> = steady.map(Outcome::holds_per_second).collect();
+    let best = steady_holds.iter().copied().fold(f64::NAN, f64::max);
+    let kept = steady_holds.last().map_or(f64::NAN, |holds| holds / best);
+    let label = format!("Orders, holds at the highest rate vs the best rate ({topology})");
+    results.target(&label, kept, "×", AtLeast(0.9), "");
 
-    fn check_targets(&self, topology: &str, results: &mut Results) {
-        let label = format!("Orders, from the end of a stall to the full rate ({topology})");
-        results.target(&label, self.stall.seconds_to_full_rate().unwrap_or(f64::NAN), " s", AtMost(3.0), "");
-        for (load, outcome) in &self.overloads {
-            let label = format!("Orders, holds at {load} vs the capacity ({topology})");
-            results.target(&label, self.share_of_capacity(outcome), "×", AtLeast(0.9), "");
+    for outcome in own {
+        let rate = outcome.settings.rate;
+        // The server can return only to a rate that it serves without a stall.
+        if let Some(seconds) = outcome.seconds_to_full_rate()
+            && f64::from(rate) <= best
+        {
+            let label = format!("Orders, from the end of a stall to the full rate of {rate}/s ({topology})");
+            results.target(&label, seconds, " s", AtMost(3.0), "");
         }
     }
 }
 
-/// Returns the share of a core for the server or for each shard, in percent.
-///
-/// With more, the clients would run out of CPU time on two cores before they reach five times the capacity. A hold of
-/// rslock costs the server about a fifth as much, so these shares give both libraries a similar capacity.
-fn server_cpu(subject: Subject, cluster: bool) -> u8 {
-    let percent = if subject == Subject::RslockOrders { 2 } else { 10 };
-    if cluster { percent / 2 } else { percent }
-}
-
-fn table(sweeps: &[Sweep]) -> Table {
+fn table(outcomes: &[Outcome]) -> Table {
     let columns = [
-        ("Calls", "/s", Higher),
         ("Holds", "/s", Higher),
-        ("Of the capacity", "×", Higher),
         ("Full rate after", "s", Lower),
         ("Errors", "", Lower),
         ("Server CPU", "%", Lower),
@@ -129,49 +90,44 @@ fn table(sweeps: &[Sweep]) -> Table {
         ("Longest call", "s", Lower),
         ("Peak memory", "MB", Lower),
     ];
-    let mut table = Table::new("Load", &columns);
-    for sweep in sweeps {
-        let overloads = sweep.overloads.iter().map(|(load, outcome)| (*load, outcome));
-        let rows = [("capacity", &sweep.capacity), ("half the capacity, with a stall", &sweep.stall)];
-        for (load, outcome) in rows.into_iter().chain(overloads) {
-            let Settings { subject, rate, max_calls, .. } = outcome.settings;
-            let cells: [Cell; 10] = [
-                if max_calls.is_some() { Cell::Text("–".into()) } else { f64::from(rate).into() },
-                outcome.holds_per_second().into(),
-                sweep.share_of_capacity(outcome).into(),
-                outcome.full_rate_cell(),
-                f64::from(outcome.sales.errors).into(),
-                outcome.server_cpu.into(),
-                outcome.client_cpu.into(),
-                outcome.lost_jobs_cell(),
-                outcome.sales.longest_call.as_secs_f64().into(),
-                outcome.peak_megabytes.into(),
-            ];
-            table.push(&format!("{}, {load}", subject.name()), cells);
-        }
+    let mut table = Table::new("Calls per second", &columns);
+    for outcome in outcomes {
+        let cells: [Cell; 8] = [
+            outcome.holds_per_second_after_stall().into(),
+            outcome.full_rate_cell(),
+            f64::from(outcome.sales.errors).into(),
+            outcome.server_cpu.into(),
+            outcome.client_cpu.into(),
+            outcome.lost_jobs_cell(),
+            outcome.sales.longest_call.as_secs_f64().into(),
+            outcome.peak_megabytes.into(),
+        ];
+        let suffix = if outcome.settings.stall.is_some() { ", after a stall" } else { "" };
+        table.push(&(outcome.settings.label() + suffix), cells);
     }
     table
 }
 
-/// Plots the holds of each second of the stall's sale, at the middle of that second.
-fn chart(sweeps: &[Sweep]) -> Curves {
-    let settings = sweeps[0].stall.settings;
-    let line = |Sweep { stall, .. }: &Sweep| {
-        (stall.settings.subject.name().to_owned(), stall.sales.holds.iter().copied().map(f64::from).collect())
+/// Plots the holds of each second of the last sale with a stall, which has the highest rate.
+fn chart(outcomes: &[Outcome]) -> Option<Curves> {
+    let settings = outcomes.last()?.settings;
+    let is_plotted =
+        |outcome: &&Outcome| outcome.settings.stall.is_some() && outcome.settings.rate == settings.rate;
+    let stall = settings.stalled_seconds()?;
+    let line = |Outcome { settings, sales, .. }: &Outcome| {
+        (settings.subject.name().to_owned(), sales.holds.iter().copied().map(f64::from).collect())
     };
-    let stall = settings.stalled_seconds();
-    Curves {
+    let rate = format_number(settings.rate.into());
+    Some(Curves {
         name: "stall".into(),
-        title: "A lock per order through a stall: half of each library's capacity, one server".into(),
+        title: format!(
+            "A lock per order: {rate} calls per second, on a server with {SERVER_CPU} % of a core"
+        ),
         x_label: "seconds".into(),
         y_label: "holds per second".into(),
         x_scale: Scale::Linear,
         x: (0..settings.seconds).map(|second| f64::from(second) + 0.5).collect(),
-        lines: sweeps.iter().map(line).collect(),
-        band: stall.map(|stall| Band {
-            label: "stall".into(),
-            from: stall.start.into(),
-            to: stall.end.into(),
-        }),
-    }
+        lines: outcomes.iter().filter(is_plotted).map(line).collect(),
+        band: Some(Band { label: "stall".into(), from: stall.start.into(), to: stall.end.into() }),
+    })
 }

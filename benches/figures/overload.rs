@@ -158,7 +158,10 @@ impl Sweep {
         let rates = |row| (0..self.loads.len()).map(|load| table.number(row, load)).collect();
         Curves {
             name: "overload".into(),
-            title: format!("One overloaded lock: waits of up to {} ms, delayed link", LIMIT.as_millis()),
+            title: format!(
+                "One lock with too many callers: waits of up to {} ms, delayed link",
+                LIMIT.as_millis()
+            ),
             x_label: "offered load, as a multiple of what the lock can serve".into(),
             y_label: "holds per second".into(),
             x_scale: Scale::Log,

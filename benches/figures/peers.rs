@@ -13,11 +13,14 @@ use crate::peers::LEASEHOLD;
 
 const ROUND_TRIP: Duration = Duration::from_micros(500);
 
+/// To save more than another 5 %, a pair would have to give up a feature: recording the holder, waking Redisson's
+/// waiters, or keeping tokens rising when the clock is set back.
 const LATENCY_CAUSE: &str =
     "Two scripts with a token and a queue check, against `SET NX` and one short script.";
 const THROUGHPUT_CAUSE: &str = "The server runs more commands per lock, even in a batch.";
-const HOT_RATE_CAUSE: &str = "A lock without a queue lets the releasing task reacquire while others sleep.";
-const HOT_WAIT_CAUSE: &str =
+const CONTENDED_RATE_CAUSE: &str =
+    "A lock without a queue lets the releasing task reacquire while others sleep.";
+const CONTENDED_WAIT_CAUSE: &str =
     "A queue makes every wait a full turn; without one, most are short and a few very long.";
 const GAP_CAUSE: &str =
     "The release script does more than publish, and the grant passes between two threads.";
@@ -55,28 +58,17 @@ pub(crate) async fn delayed(results: &mut Results) -> Result<(), Failure> {
     let versions: Vec<_> =
         libraries.iter().map(|library| format!("{} {}", library.name, library.version)).collect();
     results.phrase("versions", versions.join(", "));
-    let throughput = bars(&libraries, |library| Spread::of(library.throughput[0].iter().copied()));
-    let title = "Uncontended throughput: 64 tasks, delayed link";
-    results.plots.push(plot(
-        "throughput",
-        title,
-        "pairs per second, with the range of the rounds",
-        Scale::Linear,
-        throughput,
-    ));
-    let gaps = bars(&libraries, |library| {
-        let [min, median, max] = [10, 50, 90].map(|percent| percentile(&library.hot[0].gaps, percent) * 1e3);
-        Spread { min, median: if library.hot[0].starves { f64::NAN } else { median }, max }
-    });
-    let title = "From a release until a waiter has the lock: 8 contenders, delayed link";
-    results.plots.push(plot("gap", title, "ms, median with p10 to p90", Scale::Log, gaps));
+    results.plots.push(throughput_plot(&libraries, "Over the delayed link"));
+    results.plots.push(gap_plot(&libraries, "Over the delayed link"));
     results.table("delayed", table);
     Ok(())
 }
 
 pub(crate) async fn loopback(results: &mut Results) -> Result<(), Failure> {
     let server = start_server(results).await;
-    let (_, table) = compare(&server.admin_url(), "loopback", results).await?;
+    let (libraries, table) = compare(&server.admin_url(), "loopback", results).await?;
+    results.plots.push(throughput_plot(&libraries, "On loopback"));
+    results.plots.push(gap_plot(&libraries, "On loopback"));
     results.table("loopback", table);
     Ok(())
 }
@@ -90,17 +82,19 @@ async fn compare(url: &str, link: &str, results: &mut Results) -> Result<(Vec<Li
     let table = suite::table(&libraries);
 
     // A peer counts only where it serves all contenders.
-    let [rates, waits] = [column::HOT_RATE, column::HOT_WAIT].map(|columns| {
+    let [rates, waits] = [column::CONTENDED_RATE, column::CONTENDED_WAIT].map(|columns| {
         [0, 1].map(|index| {
-            versus(&table, columns[index], |name| table.number(name, column::HOT_WAIT[index]).is_finite())
+            versus(&table, columns[index], |name| {
+                table.number(name, column::CONTENDED_WAIT[index]).is_finite()
+            })
         })
     });
     let (ratio, best) = if rates[0].0 < rates[1].0 { rates[0] } else { rates[1] };
-    let label = format!("Hot lock, acquisitions vs {best}, the worse of 8 and 100 ({link})");
-    results.target(&label, ratio, "×", Target::AtLeast(1.0), HOT_RATE_CAUSE);
+    let label = format!("Contended lock, acquisitions vs {best}, the worse of 8 and 100 ({link})");
+    results.target(&label, ratio, "×", Target::AtLeast(1.0), CONTENDED_RATE_CAUSE);
     let (ratio, best) = if waits[0].0 > waits[1].0 { waits[0] } else { waits[1] };
-    let label = format!("Hot lock, p99 wait vs {best}, the worse of 8 and 100 ({link})");
-    results.target(&label, ratio, "×", Target::AtMost(1.0), HOT_WAIT_CAUSE);
+    let label = format!("Contended lock, p99 wait vs {best}, the worse of 8 and 100 ({link})");
+    results.target(&label, ratio, "×", Target::AtMost(1.0), CONTENDED_WAIT_CAUSE);
 
     let (ratio, best) = versus(&table, column::GAP, |_| true);
     results.target(&format!("Gap vs {best} ({link})"), ratio, "×", Target::AtMost(1.0), GAP_CAUSE);
@@ -123,12 +117,45 @@ fn versus(table: &Table, column: usize, filter: impl Fn(&str) -> bool) -> (f64, 
     best.map_or((f64::NAN, "no peer"), |(name, value)| (table.number(LEASEHOLD.name, column) / value, name))
 }
 
-fn bars(libraries: &[Library], spread: impl Fn(&Library) -> Spread) -> Vec<(String, Spread)> {
-    libraries.iter().map(|library| (library.name.to_owned(), spread(library))).collect()
+fn throughput_plot(libraries: &[Library], link: &str) -> Plot {
+    let mut rows = plot_rows(libraries, |library| Spread::of(library.throughput[0].iter().copied()));
+    rows.reverse();
+    Plot {
+        name: "throughput".into(),
+        title: "Free locks, 64 tasks: the median and the range of the rounds".into(),
+        panel: link.into(),
+        values: "pairs per second".into(),
+        scale: Scale::Linear,
+        rows,
+        starving: Vec::new(),
+    }
 }
 
-fn plot(name: &str, title: &str, values: &str, scale: Scale, mut bars: Vec<(String, Spread)>) -> Plot {
-    bars.retain(|(_, spread)| spread.median.is_finite());
-    bars.sort_by(|(_, one), (_, other)| one.median.total_cmp(&other.median));
-    Plot { name: name.into(), title: title.into(), values: values.into(), scale, bars }
+fn gap_plot(libraries: &[Library], link: &str) -> Plot {
+    let starves = |library: &&Library| library.contended[0].starves;
+    let rows = plot_rows(libraries.iter().filter(|library| !starves(library)), |library| {
+        let millis = |percent| percentile(&library.contended[0].gaps, percent) * 1e3;
+        Spread { min: millis(10), median: millis(50), max: millis(90) }
+    });
+    Plot {
+        name: "gap".into(),
+        title: "From a release until one of 7 waiters has the lock: the median, and p10 to p90".into(),
+        panel: link.into(),
+        values: "ms, logarithmic".into(),
+        scale: Scale::Log,
+        rows,
+        starving: libraries.iter().filter(starves).map(|library| library.name.to_owned()).collect(),
+    }
+}
+
+/// Returns the libraries in ascending order. One without samples is left out, and the page reports it as missing.
+fn plot_rows<'a>(
+    libraries: impl IntoIterator<Item = &'a Library>,
+    spread: impl Fn(&Library) -> Spread,
+) -> Vec<(String, Spread)> {
+    let mut rows: Vec<_> =
+        libraries.into_iter().map(|library| (library.name.to_owned(), spread(library))).collect();
+    rows.retain(|(_, spread)| spread.median.is_finite());
+    rows.sort_by(|(_, one), (_, other)| one.median.total_cmp(&other.median));
+    rows
 }

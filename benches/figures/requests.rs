@@ -1,4 +1,10 @@
 //! Measures the time that a request spends on a lock of its own, with the release awaited and in the background.
+//!
+//! For a release in the background, leasehold drops the guard, Redisson calls `unlockAsync`, and the other libraries
+//! unlock in a new task. A figure is the duration of a round, up to its last release, divided by its requests.
+//!
+//! Dropping the guard saves a round trip only if the next request is for another lock. It also takes more CPU time,
+//! because the background thread's releases cannot share a script call with the next acquisitions.
 
 use std::time::Duration;
 

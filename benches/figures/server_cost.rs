@@ -1,5 +1,13 @@
 //! Measures the server's CPU time and commands for pairs and for refused waits on each primitive.
 //!
+//! The commands include those that scripts run.
+//!
+//! - For a *pair*, each task has its own name. A lock's pair runs ten commands, or about five if it shares a script call.
+//! - For a *shared pair*, the tasks use one name, which another client also holds. No task waits.
+//! - A *refused wait* is for a name that another client holds, and ends as busy. *Hot lock* is the same with more tasks.
+//!
+//! Redisson's primitives are `RLock`, `RPermitExpirableSemaphore` and `RReadWriteLock`.
+//!
 //! If `LEASEHOLD_BASELINE` is the path of another build of this program, that build's leasehold takes part in the same
 //! rounds. Its rows are printed and not saved.
 
@@ -9,9 +17,7 @@ use futures_util::future::try_join_all;
 use leasehold_testkit::Admin;
 
 use crate::measure::Better::Lower;
-use crate::measure::{
-    Cell, Failure, Results, Table, Target, format_number, info, median, start_server, until_idle,
-};
+use crate::measure::{Cell, Failure, Results, Table, Target, info, median, start_server, until_idle};
 use crate::peers::{Driver, LEASEHOLD, Peer, Rush, Tally, Wait, baseline, now, peers};
 
 pub(super) const PEERS: [&str; 1] = ["redisson"];
@@ -93,7 +99,6 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
         libraries.retain(|library| library.name != baseline.name);
     }
     let table = table(&libraries);
-    results.phrase("refused waits per server", describe_capacity(&table));
     check_targets(&table, results);
     results.table("server cost", table);
     Ok(())
@@ -116,8 +121,8 @@ fn table(libraries: &[Library]) -> Table {
         ("Shared pair, commands", "", Lower),
         ("Refused wait, CPU", "µs", Lower),
         ("Refused wait, commands", "", Lower),
-        ("In a crowd, CPU", "µs", Lower),
-        ("In a crowd, commands", "", Lower),
+        ("Hot lock, CPU", "µs", Lower),
+        ("Hot lock, commands", "", Lower),
     ];
     let mut table = Table::new("Primitive", &columns);
     for (index, primitive) in PRIMITIVES.into_iter().enumerate() {
@@ -130,19 +135,6 @@ fn table(libraries: &[Library]) -> Table {
     table
 }
 
-/// Describes the rates of refused waits that use a whole core, for the lock and for the most expensive other primitive.
-fn describe_capacity(table: &Table) -> String {
-    let rate = |primitive: Primitive| 1e6 / table.number(&primitive.row(LEASEHOLD.name), WAIT_TIME);
-    let slower = |one, other| if rate(other) < rate(one) { other } else { one };
-    let slowest = [READER, WRITER].into_iter().fold(SEMAPHORE, slower);
-    format!(
-        "{} per second for a lock, or {} per second for a {}",
-        format_number(rate(LOCK)),
-        format_number(rate(slowest)),
-        slowest.name.to_lowercase()
-    )
-}
-
 fn check_targets(table: &Table, results: &mut Results) {
     for (operation, column, most) in [("free pair", PAIR_TIME, 2.0), ("refused wait", WAIT_TIME, 1.5)] {
         let time = |primitive: Primitive| table.number(&primitive.row(LEASEHOLD.name), column);
@@ -151,7 +143,7 @@ fn check_targets(table: &Table, results: &mut Results) {
             results.target(&label, time(primitive) / time(LOCK), "×", Target::AtMost(most), "");
         }
     }
-    let crowds = PRIMITIVES.map(|primitive| (primitive, "refused wait in a crowd", CROWD_TIME));
+    let crowds = PRIMITIVES.map(|primitive| (primitive, "refused wait for a hot lock", CROWD_TIME));
     for (primitive, operation, column) in
         crowds.into_iter().chain([(SEMAPHORE, "shared pair", SHARED_PAIR_TIME)])
     {

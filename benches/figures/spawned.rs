@@ -36,7 +36,6 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
             ratios.push(run_spawned / run);
         }
         let ratio = median(&ratios);
-        results.phrase(&format!("run_spawned, {load}"), format!("{ratio:.2}"));
         let label = format!("`run_spawned`, p50, vs `run` ({load}, 0.5 ms)");
         results.target(&label, ratio, "×", Target::AtMost(1.05), "");
     }

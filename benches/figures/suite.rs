@@ -10,13 +10,13 @@ use crate::measure::{
 };
 use crate::peers::{Driver, Peer, now};
 
-/// The processes that contend for the hot lock.
+/// The processes that contend for one lock.
 const PROCESSES: u32 = 4;
 const TASKS: [u32; 2] = [64, 1_024];
 const CONTENDERS: [u32; 2] = [8, 100];
-/// The mean hold time on the hot lock.
+/// The mean hold time on the contended lock.
 pub(super) const HOLD: Duration = Duration::from_millis(1);
-const HOT_ROUND: Duration = Duration::from_secs(2);
+const CONTENDED_ROUND: Duration = Duration::from_secs(2);
 const THROUGHPUT_ROUND: Duration = Duration::from_millis(300);
 const LATENCY_ROUND: Duration = Duration::from_millis(600);
 
@@ -25,8 +25,8 @@ pub(super) mod column {
     pub(crate) const P50: usize = 0;
     pub(crate) const P99: usize = 1;
     pub(crate) const THROUGHPUT: [usize; 2] = [2, 3];
-    pub(crate) const HOT_RATE: [usize; 2] = [4, 6];
-    pub(crate) const HOT_WAIT: [usize; 2] = [5, 7];
+    pub(crate) const CONTENDED_RATE: [usize; 2] = [4, 6];
+    pub(crate) const CONTENDED_WAIT: [usize; 2] = [5, 7];
     pub(crate) const GAP: usize = 9;
 }
 
@@ -36,7 +36,7 @@ enum Workload {
     /// An index into [`TASKS`].
     Throughput(usize),
     /// An index into [`CONTENDERS`].
-    Hot(usize),
+    Contended(usize),
 }
 
 /// Each workload and its number of rounds.
@@ -44,8 +44,8 @@ const WORKLOADS: [(Workload, usize); 5] = [
     (Workload::Throughput(0), 5),
     (Workload::Throughput(1), 3),
     (Workload::Latency, 5),
-    (Workload::Hot(0), 2),
-    (Workload::Hot(1), 2),
+    (Workload::Contended(0), 2),
+    (Workload::Contended(1), 2),
 ];
 
 /// One library's processes and samples.
@@ -57,7 +57,7 @@ pub(super) struct Library {
     pairs: Vec<f64>,
     /// The pairs per second of each round.
     pub(super) throughput: [Vec<f64>; 2],
-    pub(super) hot: [Contention; 2],
+    pub(super) contended: [Contention; 2],
     /// The pairs per second in the last round, from which the size of the next one is estimated.
     pace: f64,
 }
@@ -95,10 +95,11 @@ impl Library {
         }
         let name = peer.name;
         let version = drivers[0].version().to_owned();
-        let (throughput, hot) = Default::default();
-        let mut library = Self { name, version, drivers, pairs: Vec::new(), throughput, hot, pace: 0.0 };
+        let (throughput, contended) = Default::default();
+        let mut library =
+            Self { name, version, drivers, pairs: Vec::new(), throughput, contended, pace: 0.0 };
         // These rounds are a further warm-up.
-        library.contend(CONTENDERS[0], HOT_ROUND / 2, &mut Contention::default()).await?;
+        library.contend(CONTENDERS[0], CONTENDED_ROUND / 2, &mut Contention::default()).await?;
         library.pace = library.rate(TASKS[0]).await?;
         Ok(library)
     }
@@ -119,10 +120,10 @@ impl Library {
                 self.pace = self.rate(TASKS[index]).await?;
                 self.throughput[index].push(self.pace);
             }
-            Workload::Hot(index) => {
-                let mut samples = std::mem::take(&mut self.hot[index]);
-                self.contend(CONTENDERS[index], HOT_ROUND, &mut samples).await?;
-                self.hot[index] = samples;
+            Workload::Contended(index) => {
+                let mut samples = std::mem::take(&mut self.contended[index]);
+                self.contend(CONTENDERS[index], CONTENDED_ROUND, &mut samples).await?;
+                self.contended[index] = samples;
             }
         }
         Ok(())
@@ -142,7 +143,7 @@ impl Library {
         duration: Duration,
         samples: &mut Contention,
     ) -> Result<(), Failure> {
-        let lock = format!("{}-hot", self.name);
+        let lock = format!("{}-contended", self.name);
         let start = now();
         let end = start + u64::try_from(duration.as_nanos())?;
         let turns =
@@ -161,25 +162,33 @@ pub(super) fn table(libraries: &[Library]) -> Table {
             ("Pair, p99", "ms", Better::Lower),
             ("Pairs, 64 tasks", "/s", Better::Higher),
             ("Pairs, 1,024 tasks", "/s", Better::Higher),
-            ("Hot lock, 8", "/s", Better::Higher),
+            ("Holds, 8", "/s", Better::Higher),
             ("p99 wait, 8", "ms", Better::Lower),
-            ("Hot lock, 100", "/s", Better::Higher),
+            ("Holds, 100", "/s", Better::Higher),
             ("p99 wait, 100", "ms", Better::Lower),
             ("Longest wait, 100", "ms", Better::Lower),
             ("Gap, p50", "ms", Better::Lower),
         ],
     );
-    for Library { name, pairs, throughput, hot, .. } in libraries {
+    for Library { name, pairs, throughput, contended, .. } in libraries {
         let millis = |samples: &[f64], percent| Cell::from(percentile(samples, percent) * 1e3);
         let mut cells = vec![millis(pairs, 50), millis(pairs, 99)];
         cells.extend(throughput.iter().map(|rates| Cell::from(median(rates))));
-        for Contention { rates, waits, starves, .. } in hot {
+        for Contention { rates, waits, starves, .. } in contended {
             cells.push((rates.iter().sum::<f64>() / float(rates.len())).into());
             cells.push(if *starves { Cell::Text("starves".into()) } else { millis(waits, 99) });
         }
-        cells.push(if hot[1].starves { Cell::Text("starves".into()) } else { millis(&hot[1].waits, 100) });
+        cells.push(if contended[1].starves {
+            Cell::Text("starves".into())
+        } else {
+            millis(&contended[1].waits, 100)
+        });
         // The length of a round limits the gaps of a starving contender.
-        cells.push(if hot[0].starves { Cell::Text("starves".into()) } else { millis(&hot[0].gaps, 50) });
+        cells.push(if contended[0].starves {
+            Cell::Text("starves".into())
+        } else {
+            millis(&contended[0].gaps, 50)
+        });
         table.push(name, cells);
     }
     table

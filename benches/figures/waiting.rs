@@ -1,4 +1,6 @@
 //! Queues more and more waiters in one client. Measures the time and memory per waiter, and their idle traffic.
+//!
+//! The figures in × are as in [`held`](super::held). The *idle calls* include the holder's renewals.
 
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -10,7 +12,7 @@ use tokio::time::sleep;
 
 use super::probe::{counts, growth, slowdown, typical_pair};
 use crate::measure::Better::Lower;
-use crate::measure::{Failure, Results, Table, Target, format_number, info, resident_bytes, start_server};
+use crate::measure::{Failure, Results, Table, Target, info, resident_bytes, start_server};
 
 const LOCKS: u32 = 100;
 const LEASE: Duration = Duration::from_secs(6);
@@ -50,7 +52,6 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
         let join = slowdown(results, [&queues, &empty], Queues::time_batch).await?;
         let pair = slowdown(results, [&queues, &empty], async |side| typical_pair(&side.free).await).await?;
         table.push(&label, [join, pair, client, server, (idle.scripts - scripts) / LEASE.as_secs_f64()]);
-        results.phrase("waiters per GiB", format_number(f64::from(1_u32 << 30) / server));
         // Saved after each size, in case the next one fails.
         results.table("waiting", table.clone());
     }

@@ -73,16 +73,20 @@ pub(crate) struct Band {
     pub(crate) to: f64,
 }
 
-/// A bar chart.
+/// A chart with a row for each library. Plots with the same name are the panels of one image.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Plot {
     /// The file name, without its extension.
     pub(crate) name: String,
     pub(crate) title: String,
+    /// The heading of this panel.
+    pub(crate) panel: String,
     /// The label of the value axis, with the unit.
     pub(crate) values: String,
     pub(crate) scale: Scale,
-    pub(crate) bars: Vec<(String, Spread)>,
+    pub(crate) rows: Vec<(String, Spread)>,
+    /// The libraries that have no value, because a contender has starved.
+    pub(crate) starving: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]

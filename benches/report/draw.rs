@@ -5,21 +5,23 @@ use std::path::Path;
 use plotters::prelude::*;
 
 use super::style::{Area, INK, WIDTH, font};
-use super::{bars, lines};
-use crate::measure::{Curves, Failure, Plot, Scale};
+use super::{lines, ranking};
+use crate::measure::{Curves, Failure, Plot, Scale, Spread};
 
-/// Writes `plot` to `file`.
-pub(super) fn render(plot: &Plot, file: &Path) -> Result<(), Failure> {
-    let root = canvas(file, &plot.title, 84 + 22 * u32::try_from(plot.bars.len())?)?;
-    let values =
-        plot.bars.iter().flat_map(|(_, spread)| [spread.min, spread.max]).filter(|value| *value > 0.0);
-    let (min, max) =
-        values.fold((f64::INFINITY, 0.0_f64), |(min, max), value| (min.min(value), max.max(value)));
-    match plot.scale {
-        Scale::Linear => bars::draw(&root, plot, 0.0, 0.0..max * 1.15)?,
-        Scale::Log => {
-            let from = 10_f64.powf(min.log10().floor());
-            bars::draw(&root, plot, from, (from..max * 2.0).log_scale())?;
+/// Writes `plots` to `file`, side by side and with the same axis.
+pub(super) fn render(plots: &[&Plot], file: &Path) -> Result<(), Failure> {
+    let rows = plots.iter().copied().map(ranking::row_count).max().ok_or("an image needs a plot")?;
+    let root = canvas(file, &plots[0].title, 104 + 22 * u32::try_from(rows)?)?;
+    let spreads = plots.iter().flat_map(|plot| &plot.rows).map(|(_, spread)| spread);
+    let values = spreads.flat_map(|spread| [spread.min, spread.max]);
+    let Spread { min, max, .. } = Spread::of(values.filter(|value| *value > 0.0));
+    for (plot, panel) in plots.iter().zip(root.split_evenly((1, plots.len()))) {
+        match plot.scale {
+            Scale::Linear => ranking::draw(&panel, plot, 0.0, 0.0..max)?,
+            Scale::Log => {
+                let from = 10_f64.powf(min.log10().floor());
+                ranking::draw(&panel, plot, from, (from..max).log_scale())?;
+            }
         }
     }
     Ok(root.present()?)

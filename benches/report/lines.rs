@@ -3,7 +3,7 @@
 use plotters::prelude::*;
 use plotters::style::text_anchor::HPos;
 
-use super::style::{Area, GRID, INK, OTHER_LINES, PRIMARY, Values, font, label};
+use super::style::{Area, GRID, INK, Values, colour_of, font, label};
 use crate::measure::{Band, Curves, Failure, format_number};
 use crate::peers::LEASEHOLD;
 
@@ -37,11 +37,10 @@ pub(super) fn draw<X: Values>(root: &Area<'_>, curves: &Curves, last: f64, x_axi
         chart.draw_series([Rectangle::new([(*from, 0.0), (*to, max * 1.1)], INK.mix(0.1).filled())])?;
         label(root, text, chart.backend_coord(&(from.midpoint(*to), max * 1.05)), HPos::Center, INK)?;
     }
-    let mut others = OTHER_LINES.into_iter();
     let mut ends = Vec::new();
     for (name, values) in &curves.lines {
-        let (colour, width) =
-            if name == LEASEHOLD.name { (PRIMARY, 3) } else { (others.next().unwrap_or(INK), 1) };
+        let colour = colour_of(name);
+        let width = if name == LEASEHOLD.name { 3 } else { 1 };
         let points = curves.x.iter().copied().zip(values.iter().copied());
         chart.draw_series(LineSeries::new(points, colour.filled().stroke_width(width)).point_size(3))?;
         ends.extend(values.last().map(|value| (*value, name, colour)));

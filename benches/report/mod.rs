@@ -1,18 +1,19 @@
 //! Generates `docs/reference/benchmarks.md`, its plots and the README's table from `benches/page.md` and the saved
 //! results.
 
-mod bars;
 mod draw;
 mod lines;
 mod page;
+mod ranking;
 mod readme;
 mod style;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::figures::BENCHMARKS;
-use crate::measure::{Failure, Results};
+use crate::measure::{Failure, Plot, Results};
 
 /// The location of the report: the repository, or `target/quick-report` for a quick run.
 pub(crate) struct Report {
@@ -41,8 +42,12 @@ impl Report {
         }
         let images = self.root.join("docs/images");
         fs::create_dir_all(&images)?;
+        let mut panels: BTreeMap<&str, Vec<&Plot>> = BTreeMap::new();
         for plot in sections.iter().flat_map(|results| &results.plots) {
-            draw::render(plot, &images.join(&plot.name).with_extension("svg"))?;
+            panels.entry(&plot.name).or_default().push(plot);
+        }
+        for (name, plots) in panels {
+            draw::render(&plots, &images.join(name).with_extension("svg"))?;
         }
         for curves in sections.iter().flat_map(|results| &results.curves) {
             draw::render_curves(curves, &images.join(&curves.name).with_extension("svg"))?;

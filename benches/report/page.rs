@@ -1,9 +1,11 @@
-//! Fills in the template `benches/page.md`, where `{name}` stands for a table, a plot or a phrase, and formats the
-//! targets.
+//! Fills in the template `benches/page.md`, and formats the targets.
+//!
+//! In the template, `{name}` stands for a table, a plot or a phrase. `{table; rows; columns}` stands for a part of a
+//! table. Its rows and columns are names separated by `|`, or `*` for all. A single cell becomes a figure with its unit.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::measure::Results;
+use crate::measure::{Results, Table};
 
 /// Returns the complete page.
 pub(super) fn page(template: &str, sections: &[Results]) -> String {
@@ -18,8 +20,12 @@ pub(super) fn page(template: &str, sections: &[Results]) -> String {
 }
 
 fn expand(name: &str, sections: &[Results]) -> Option<String> {
-    match name {
-        "run" => run(sections),
+    let parts: Vec<_> = name.split(';').map(str::trim).collect();
+    match parts[..] {
+        ["run"] => run(sections),
+        [table, rows, columns] => {
+            excerpt(sections.iter().find_map(|results| results.tables.get(table))?, rows, columns)
+        }
         _ => sections.iter().find_map(|results| {
             let table = || Some(results.tables.get(name)?.markdown());
             let plot = results.plots.iter().find(|plot| plot.name == name).map(|plot| &plot.title);
@@ -28,6 +34,31 @@ fn expand(name: &str, sections: &[Results]) -> Option<String> {
             results.phrases.get(name).cloned().or_else(table).or(plot)
         }),
     }
+}
+
+/// Formats a part of a table. Returns `None` if a row or a column is missing.
+fn excerpt(table: &Table, rows: &str, columns: &str) -> Option<String> {
+    let rows = positions(rows, &table.rows, |(name, _)| name)?;
+    let columns = positions(columns, &table.columns, |column| &column.title)?;
+    if let (&[row], &[column]) = (&rows[..], &columns[..]) {
+        let (_, cells) = &table.rows[row];
+        return Some(cells[column].format(&table.columns[column].unit));
+    }
+    let mut excerpt = Table::new(&table.subject, &[]);
+    excerpt.columns.extend(columns.iter().map(|&column| table.columns[column].clone()));
+    for row in rows {
+        let (name, cells) = &table.rows[row];
+        excerpt.push(name, columns.iter().map(|&column| cells[column].clone()));
+    }
+    Some(excerpt.markdown())
+}
+
+/// Returns the positions of the items that `selection` names.
+fn positions<T>(selection: &str, items: &[T], name_of: fn(&T) -> &str) -> Option<Vec<usize>> {
+    if selection == "*" {
+        return Some((0..items.len()).collect());
+    }
+    selection.split('|').map(|name| items.iter().position(|item| name_of(item) == name.trim())).collect()
 }
 
 /// Describes each run that the results are from, and what could not be measured.

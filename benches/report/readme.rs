@@ -27,20 +27,10 @@ struct Figure {
 const FIGURES: [Figure; 6] = [
     Figure::on_loopback("Acquire and release a free lock", "Pair, p50"),
     Figure::on_loopback("Hand-over to one of 7 waiters", "Gap, p50"),
-    Figure::on_loopback("100 contenders: holds of 1 ms", "Hot lock, 100"),
+    Figure::on_loopback("100 contenders: holds of 1 ms", "Holds, 100"),
     Figure::on_loopback("100 contenders: longest wait", "Longest wait, 100"),
-    Figure {
-        label: "Whole seconds to recover from a server stall",
-        table: "orders, one server",
-        row_suffix: ", half the capacity, with a stall",
-        column: "Full rate after",
-    },
-    Figure {
-        label: "Share of the capacity left under fivefold overload",
-        table: "orders, one server",
-        row_suffix: ", five times the capacity",
-        column: "Of the capacity",
-    },
+    Figure::of_orders("Small server: holds at 10,000 calls/s", ", 10,000"),
+    Figure::of_orders("The same, after a stall of 3 s", ", 10,000, after a stall"),
 ];
 
 /// Returns `readme` with the text between the markers regenerated.
@@ -58,6 +48,10 @@ pub(super) fn update(readme: &str, sections: &[Results]) -> Result<String, Failu
 impl Figure {
     const fn on_loopback(label: &'static str, column: &'static str) -> Self {
         Self { label, table: "loopback", row_suffix: "", column }
+    }
+
+    const fn of_orders(label: &'static str, row_suffix: &'static str) -> Self {
+        Self { label, table: "orders, one server", row_suffix, column: "Holds" }
     }
 
     fn row(&self, sections: &[Results]) -> Option<String> {

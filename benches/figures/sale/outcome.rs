@@ -1,8 +1,12 @@
 //! The figures of a sale.
+//!
+//! Each client also holds the lock of an unrelated job, and *lost jobs* counts the losses of those locks. *Recovery* is
+//! the time from the last arrival until all calls have ended, and each client can take and release the lock, or all
+//! permits, within 100 ms.
 
 use super::settings::{Settings, seconds};
 use crate::measure::Better::{Higher, Lower};
-use crate::measure::{Cell, Table, float};
+use crate::measure::{Cell, Table, float, median};
 use crate::peers::Sales;
 
 /// A second has the full rate if it has at least this many holds for each arrival.
@@ -41,6 +45,14 @@ pub(crate) fn empty_table() -> Table {
 impl Outcome {
     pub(crate) fn holds_per_second(&self) -> f64 {
         f64::from(self.sales.holds.iter().sum::<u32>()) / f64::from(self.settings.seconds)
+    }
+
+    /// Returns the median of the seconds after the stall, which ignores the burst of calls that have waited for its end.
+    /// Without a stall, it returns the mean of the whole sale.
+    pub(crate) fn holds_per_second_after_stall(&self) -> f64 {
+        let Some(stall) = self.settings.stalled_seconds() else { return self.holds_per_second() };
+        let holds: Vec<_> = self.sales.holds[stall.end.into()..].iter().copied().map(f64::from).collect();
+        median(&holds)
     }
 
     /// Returns the whole seconds from the end of the stall until every further second has the full rate. If the last

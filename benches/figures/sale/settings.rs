@@ -45,7 +45,7 @@ pub(crate) struct Settings {
     /// The duration of each hold, instead of the subject's
     #[arg(long, value_name = "MILLISECONDS")]
     pub(crate) hold: Option<u16>,
-    /// Skip arrivals while a process has this many calls running. With a high rate, this measures the capacity
+    /// Skip arrivals while a process has this many calls running
     #[arg(long, value_name = "COUNT", value_parser = value_parser!(u32).range(1..))]
     pub(crate) max_calls: Option<u32>,
     /// Limit the length of the queue
