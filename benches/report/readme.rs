@@ -24,13 +24,14 @@ struct Figure {
     column: &'static str,
 }
 
-const FIGURES: [Figure; 6] = [
+const FIGURES: [Figure; 7] = [
     Figure::on_loopback("Acquire and release a free lock", "Pair, p50"),
     Figure::on_loopback("Hand-over to one of 7 waiters", "Gap, p50"),
     Figure::on_loopback("100 contenders: holds of 1 ms", "Holds, 100"),
     Figure::on_loopback("100 contenders: longest wait", "Longest wait, 100"),
     Figure::of_orders("Small server: holds at 10,000 calls/s", ", 10,000"),
     Figure::of_orders("The same, after a stall of 3 s", ", 10,000, after a stall"),
+    Figure::of_orders("Small server: holds at 20,000 calls/s", ", 20,000"),
 ];
 
 /// Returns `readme` with the text between the markers regenerated.
