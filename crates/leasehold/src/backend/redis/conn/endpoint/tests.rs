@@ -43,6 +43,7 @@ fn seeds_must_agree_with_the_first_url() {
     }
 }
 
+#[cfg(feature = "unix-sockets")]
 #[test]
 fn tls_through_a_socket_is_rejected() {
     assert!(matches!(Endpoint::from_url("rediss+unix:///run/r.sock"), Err(EndpointError::Malformed(_))));
