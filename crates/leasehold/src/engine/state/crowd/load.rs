@@ -70,7 +70,7 @@ pub(super) struct Load {
     period_end: Moment,
     current: Counts,
     previous: Counts,
-    /// The highest count of own calls since the latest proof.
+    /// The highest count of own calls since the period before the latest proof.
     own_peak: f64,
     trust: Option<Trust>,
 }
@@ -138,8 +138,12 @@ impl Load {
             None => (at, false),
         };
         let until = at + if is_lasting { LONG_TRUST } else { SHORT_TRUST };
-        self.trust = Some(Trust { since, until, is_lasting });
-        self.own_peak = self.current.own;
+        // Calls keep reporting the same overload for a few seconds, in which the rush may already be over.
+        let is_new_proof = self.trust.is_none_or(|trust| until > trust.until);
+        if is_new_proof {
+            self.trust = Some(Trust { since, until, is_lasting });
+            self.own_peak = self.current.own.max(self.previous.own);
+        }
     }
 
     fn is_estimate_heavy(&self, call_started: Moment, now: Moment) -> bool {

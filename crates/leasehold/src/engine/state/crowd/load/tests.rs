@@ -9,6 +9,7 @@ struct Client {
     load: Load,
     now: Moment,
     is_server_overloaded: bool,
+    overloaded_at: Option<Moment>,
 }
 
 impl Client {
@@ -17,8 +18,10 @@ impl Client {
         let mut level = Light;
         for _ in 0..seconds * rate {
             self.now = self.now + PERIOD / rate;
-            let overloaded_at = self.is_server_overloaded.then_some(self.now);
-            level = self.load.note_unserved(weight, self.now, overloaded_at, self.now);
+            if self.is_server_overloaded {
+                self.overloaded_at = Some(self.now);
+            }
+            level = self.load.note_unserved(weight, self.now, self.overloaded_at, self.now);
         }
         level
     }
@@ -49,4 +52,14 @@ fn a_lasting_overload_ends_when_the_clients_calls_or_the_other_clients_have_gone
         assert_eq!(client.run(20, 100, IN_CROWD), Heavy);
         assert_eq!(client.run(2, rate, weight), Light);
     }
+}
+
+#[test]
+fn a_rush_that_overloads_the_server_until_its_end_leaves_no_heavy_load() {
+    let mut client = Client { is_server_overloaded: true, ..Client::default() };
+    client.run(2, 1_000, Weight::One);
+    // The last proof falls into a period that has hardly any calls of the rush.
+    assert_eq!(client.run(1, 50, IN_CROWD), Overloaded);
+    client.is_server_overloaded = false;
+    assert_eq!(client.run(4, 50, IN_CROWD), Light);
 }
