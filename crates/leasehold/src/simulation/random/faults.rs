@@ -35,6 +35,8 @@ impl ServerFault {
     /// Returns `true` if the fault can remove a key before the deadline of its holder.
     fn loses_data(self, plan: Plan) -> bool {
         match self {
+            // After a clock step, a key can move to a server whose clock is ahead, and expire there early.
+            Self::Reshard | Self::Failover(_) if plan.severity == Severity::ClockSteps => true,
             Self::Failover(Failover::Crash | Failover::Isolation) => !plan.acknowledges,
             _ => {
                 matches!(self, Self::RestartEmpty | Self::FlushAll | Self::DeleteKey | Self::StepClockForward)
