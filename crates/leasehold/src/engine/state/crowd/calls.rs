@@ -298,8 +298,8 @@ impl CrowdState {
     pub(crate) fn add_delegate(&mut self) -> (Arc<Spec>, bool) {
         self.delegates += 1;
         let mut spec = self.spec.clone();
-        // Admitted calls must keep one delegate. Further ones only make the crowd faster, and may be refused.
-        // Once the lock is no longer hot, each call needs a delegate, or new calls would keep overtaking it.
+        // While the lock is hot, admitted calls need one delegate. Further ones only add speed, and may be refused.
+        // Afterwards, each call needs a delegate, or new calls would keep overtaking it.
         let is_needed = self.delegates == 1 || !self.is_hot();
         if self.is_admitted && is_needed && spec.max_waiters > 0 {
             Arc::make_mut(&mut spec).max_waiters = 0;

@@ -70,7 +70,7 @@ pub(super) struct Load {
     period_end: Moment,
     current: Counts,
     previous: Counts,
-    /// The highest count of own calls since the period before the latest proof.
+    /// The highest count of own calls in the current rush, including the period before its first proof.
     own_peak: f64,
     trust: Option<Trust>,
 }
@@ -79,8 +79,14 @@ pub(super) struct Load {
 #[derive(Clone, Copy)]
 struct Trust {
     since: Moment,
-    until: Moment,
+    proven_at: Moment,
     is_lasting: bool,
+}
+
+impl Trust {
+    fn until(self) -> Moment {
+        self.proven_at + if self.is_lasting { LONG_TRUST } else { SHORT_TRUST }
+    }
 }
 
 impl Load {
@@ -129,21 +135,24 @@ impl Load {
     }
 
     fn note_proof(&mut self, at: Moment, call_started: Moment, overloaded_at: Option<Moment>) {
+        // Calls keep reporting the same overload for a few seconds.
+        if self.trust.is_some_and(|trust| at < trust.proven_at) {
+            return;
+        }
+        // A server can stay overloaded after a rush has ended, so proofs that follow each other closely keep the peak.
+        let is_new_rush = self.trust.is_none_or(|trust| at.since(trust.proven_at) >= SHORT_TRUST);
+        if is_new_rush {
+            self.own_peak = self.current.own.max(self.previous.own);
+        }
         let (since, is_lasting) = match self.trust {
-            Some(trust) if at <= trust.until => {
+            Some(trust) if at <= trust.until() => {
                 let stays_overloaded = overloaded_at.is_some_and(|at| at.since(trust.since) >= PERIOD);
                 (trust.since, trust.is_lasting || stays_overloaded)
             }
-            Some(ended) => (at, (ended.until..ended.until + RETURN_TIME).contains(&call_started)),
+            Some(ended) => (at, (ended.until()..ended.until() + RETURN_TIME).contains(&call_started)),
             None => (at, false),
         };
-        let until = at + if is_lasting { LONG_TRUST } else { SHORT_TRUST };
-        // Calls keep reporting the same overload for a few seconds, in which the rush may already be over.
-        let is_new_proof = self.trust.is_none_or(|trust| until > trust.until);
-        if is_new_proof {
-            self.trust = Some(Trust { since, until, is_lasting });
-            self.own_peak = self.current.own.max(self.previous.own);
-        }
+        self.trust = Some(Trust { since, proven_at: at, is_lasting });
     }
 
     fn is_estimate_heavy(&self, call_started: Moment, now: Moment) -> bool {
@@ -152,7 +161,7 @@ impl Load {
         // A call that joins the crowd now stays about as long as this one has, and must not outlast the trust.
         let next_call_ends = now + now.since(call_started);
         // The current period may have only just begun.
-        self.trust.is_some_and(|trust| next_call_ends < trust.until)
+        self.trust.is_some_and(|trust| next_call_ends < trust.until())
             && (is_heavy(self.current) || is_heavy(self.previous))
     }
 }

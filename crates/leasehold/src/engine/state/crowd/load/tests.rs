@@ -55,11 +55,22 @@ fn a_lasting_overload_ends_when_the_clients_calls_or_the_other_clients_have_gone
 }
 
 #[test]
-fn a_rush_that_overloads_the_server_until_its_end_leaves_no_heavy_load() {
+fn a_rush_leaves_no_heavy_load_however_long_the_server_takes_to_recover() {
+    for recovery_seconds in [1, 5] {
+        let mut client = Client { is_server_overloaded: true, ..Client::default() };
+        client.run(2, 1_000, Weight::One);
+        assert_eq!(client.run(recovery_seconds, 50, IN_CROWD), Overloaded);
+        client.is_server_overloaded = false;
+        assert_eq!(client.run(4, 50, IN_CROWD), Light, "after {recovery_seconds} s");
+    }
+}
+
+#[test]
+fn a_load_that_is_proven_heavy_after_a_larger_rush_stays_heavy() {
     let mut client = Client { is_server_overloaded: true, ..Client::default() };
     client.run(2, 1_000, Weight::One);
-    // The last proof falls into a period that has hardly any calls of the rush.
-    assert_eq!(client.run(1, 50, IN_CROWD), Overloaded);
     client.is_server_overloaded = false;
-    assert_eq!(client.run(4, 50, IN_CROWD), Light);
+    assert_eq!(client.run(4, 100, IN_CROWD), Light);
+    assert_eq!(client.run(1, 100, IN_QUEUE), Heavy);
+    assert_eq!(client.run(30, 100, IN_CROWD), Heavy);
 }
