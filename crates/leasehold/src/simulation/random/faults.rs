@@ -33,10 +33,10 @@ enum ServerFault {
 
 impl ServerFault {
     /// Returns `true` if the fault can remove a key before the deadline of its holder.
-    fn loses_data(self, plan: Plan) -> bool {
+    fn loses_data(self, plan: Plan, clocks_differ: bool) -> bool {
         match self {
-            // After a clock step, a key can move to a server whose clock is ahead, and expire there early.
-            Self::Reshard | Self::Failover(_) if plan.severity == Severity::ClockSteps => true,
+            // A key can move to a server whose clock is ahead, and expire there early.
+            Self::Reshard | Self::Failover(_) if clocks_differ => true,
             Self::Failover(Failover::Crash | Failover::Isolation) => !plan.acknowledges,
             _ => {
                 matches!(self, Self::RestartEmpty | Self::FlushAll | Self::DeleteKey | Self::StepClockForward)
@@ -218,7 +218,8 @@ impl Injector<'_> {
             });
             let world = self.world;
             let millis = i64::try_from(duration.as_millis()).unwrap();
-            if fault.loses_data(self.plan) {
+            let clocks_differ = world.network().machines.iter().any(|machine| machine.clock_offset != 0);
+            if fault.loses_data(self.plan, clocks_differ) {
                 self.history.note_data_loss();
             }
             match fault {
