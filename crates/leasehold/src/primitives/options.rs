@@ -182,7 +182,8 @@ impl Lock {
     /// Queued waiters keep their positions. Waiters of disconnected clients do not count, but in a queue of more than 32
     /// the server finds them by sampling, and can miss a few. Calls that wait in the client for a
     /// [hot](Self::max_wait) lock count too, by an estimate. Even then, a refusal means that another call was still waiting
-    /// after this one began.
+    /// after this one began. When the lock stops being hot, those calls join the queue, which can exceed `limit` until
+    /// they are served.
     ///
     /// # Errors
     ///
