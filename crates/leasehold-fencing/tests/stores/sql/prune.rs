@@ -96,9 +96,13 @@ async fn accepts<DB: Dialect>(pool: &Pool<DB>, token: &Token) -> bool {
     let mut tx = pool.begin().await.unwrap();
     let checked = fence.check(&mut tx, token).await;
     tx.rollback().await.unwrap();
-    let begun = fence.begin(pool, token).await.map(drop);
+    let begun = fence.begin(pool, token).await;
     match (checked, begun) {
-        (Ok(()), Ok(())) => true,
+        (Ok(()), Ok(tx)) => {
+            // A dropped transaction rolls back later, and until then `prune` would skip its locked mark.
+            tx.rollback().await.unwrap();
+            true
+        }
         (Err(FenceError::Stale { .. }), Err(FenceError::Stale { .. })) => false,
         outcomes => panic!("{token}: {outcomes:?}"),
     }
