@@ -1,12 +1,12 @@
 //! Tests the SQL fences on PostgreSQL, MariaDB, MySQL and SQLite.
 
 mod claims;
+mod cluster;
 mod commit;
 mod conformance;
 mod crashes;
 mod frozen;
 mod function;
-mod galera;
 mod migrate;
 mod mysql;
 mod parsers;
