@@ -1,5 +1,6 @@
 //! The *container* source: a server in a container, on the engine that testcontainers finds.
 
+use std::mem::ManuallyDrop;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,7 +39,8 @@ pub(crate) struct Image {
 
 /// A container that is removed on drop.
 pub(crate) struct Container {
-    handle: Option<Arc<ContainerAsync<GenericImage>>>,
+    /// Only `drop` drops this. An implicit drop would compile the engine's client into every crate that drops a server.
+    handle: ManuallyDrop<Option<Arc<ContainerAsync<GenericImage>>>>,
     /// Dropped after the container has been removed.
     _watchdog: Watchdog,
     /// The plain port and the TLS port.
@@ -122,16 +124,13 @@ impl Image {
                 request = request.with_copy_to(format!("{DIR}/{name}"), pem.as_bytes().to_vec());
             }
         }
-        let handle = create(request).await?;
-        let watchdog = Watchdog::spawn(r#"docker rm --force --volumes "$1""#, &[handle.id().as_ref()])
-            .map_err(TestcontainersError::other)?;
-        Ok(Container { handle: Some(Arc::new(handle)), _watchdog: watchdog, _ports: ports })
+        create(request, ports).await
     }
 }
 
 impl Container {
-    fn handle(&self) -> Result<Arc<ContainerAsync<GenericImage>>, Error> {
-        self.handle.clone().ok_or_else(|| Error::new("the container has been removed"))
+    fn handle(&self) -> Result<&Arc<ContainerAsync<GenericImage>>, Error> {
+        self.handle.as_ref().ok_or_else(|| Error::new("the container has been removed"))
     }
 
     /// Starts the stopped container and waits until its server is ready.
@@ -173,11 +172,22 @@ enum Action {
 
 fn create(
     request: ContainerRequest<GenericImage>,
-) -> EngineCall<Result<ContainerAsync<GenericImage>, TestcontainersError>> {
-    Box::pin(runtime::run(async move { request.start().await }))
+    ports: (ReservedPort, Option<ReservedPort>),
+) -> EngineCall<Result<Container, TestcontainersError>> {
+    Box::pin(async move {
+        let handle = runtime::run(async move { request.start().await }).await?;
+        let watchdog = Watchdog::spawn(r#"docker rm --force --volumes "$1""#, &[handle.id().as_ref()])
+            .map_err(TestcontainersError::other)?;
+        Ok(Container {
+            handle: ManuallyDrop::new(Some(Arc::new(handle))),
+            _watchdog: watchdog,
+            _ports: ports,
+        })
+    })
 }
 
-fn apply(handle: Arc<ContainerAsync<GenericImage>>, action: Action) -> EngineCall<Result<(), Error>> {
+fn apply(handle: &Arc<ContainerAsync<GenericImage>>, action: Action) -> EngineCall<Result<(), Error>> {
+    let handle = Arc::clone(handle);
     Box::pin(runtime::run(async move {
         let result = match action {
             Action::Start => handle.start().await,
@@ -190,7 +200,8 @@ fn apply(handle: Arc<ContainerAsync<GenericImage>>, action: Action) -> EngineCal
 }
 
 /// Returns the end of the server's log as an error if the container has exited.
-fn exit_error(handle: Arc<ContainerAsync<GenericImage>>) -> EngineCall<Option<Error>> {
+fn exit_error(handle: &Arc<ContainerAsync<GenericImage>>) -> EngineCall<Option<Error>> {
+    let handle = Arc::clone(handle);
     Box::pin(runtime::run(async move {
         if handle.is_running().await.ok()? {
             return None;
