@@ -55,7 +55,7 @@ fn a_lasting_overload_ends_when_the_clients_calls_or_the_other_clients_have_gone
 }
 
 #[test]
-fn a_rush_leaves_no_heavy_load_however_long_the_server_takes_to_recover() {
+fn an_overload_that_outlasts_a_rush_leaves_no_heavy_load() {
     for recovery_seconds in [1, 5] {
         let mut client = Client { is_server_overloaded: true, ..Client::default() };
         client.run(2, 1_000, Weight::One);
