@@ -5,7 +5,8 @@
 //! - For a *pair*, each task has its own name. A lock's pair runs ten commands, or about five if it shares a script call.
 //! - For a *shared pair*, the tasks use one name, which another client also holds. No task waits.
 //! - A *refused wait* is for a name that another client holds, and ends as busy. *Hot lock* is the same with more tasks.
-//!   A round includes the calls before the name becomes hot. The lock has most of those, because it is measured first.
+//!   A round includes the calls before the name becomes hot. The exclusive lock has the most such calls, because it is
+//!   measured first.
 //!
 //! Redisson's primitives are `RLock`, `RPermitExpirableSemaphore` and `RReadWriteLock`.
 //!

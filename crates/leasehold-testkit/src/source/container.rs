@@ -39,7 +39,8 @@ pub(crate) struct Image {
 
 /// A container that is removed on drop.
 pub(crate) struct Container {
-    /// Only `drop` drops this. An implicit drop would compile the engine's client into every crate that drops a server.
+    /// The `Drop` implementation takes the handle. Without `ManuallyDrop`, every optimized crate that drops a server would
+    /// compile the Docker client again.
     handle: ManuallyDrop<Option<Arc<ContainerAsync<GenericImage>>>>,
     /// Dropped after the container has been removed.
     _watchdog: Watchdog,

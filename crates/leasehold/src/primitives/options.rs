@@ -40,7 +40,7 @@ impl Lock {
     ///   each remaining lock.
     /// - A server that does not reply extends the call by at most 0.5 s and five round trips, plus the
     ///   [acknowledgement's timeout](crate::Ack::timeout) if replicas must acknowledge. The 0.5 s do not include time in
-    ///   which the caller's runtime is blocked.
+    ///   which the caller's runtime is blocked or short of CPU time.
     /// - A server that is late with this call's reply, but answers other requests, gets up to one
     ///   [command timeout](crate::ClientBuilder::command_timeout) more.
     ///

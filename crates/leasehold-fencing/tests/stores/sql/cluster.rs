@@ -1,6 +1,6 @@
 //! Fences on a Galera cluster whose two nodes both take writes. The checks share one cluster, which starts slowly.
 //!
-//! This is the longest test. Tests start in alphabetical order, so this module's name lets it run beside the others.
+//! This is the longest test, so it should start early. Tests start in alphabetical order, which decides the module's name.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -135,7 +135,7 @@ impl Load {
     }
 
     fn note_proof(&mut self, at: Moment, call_started: Moment, overloaded_at: Option<Moment>) {
-        // Calls report an overload for a few seconds, so it can be older than the latest proof.
+        // A call can report an overload from before the latest proof, which must not shorten the trust.
         if self.trust.is_some_and(|trust| at < trust.proven_at) {
             return;
         }
