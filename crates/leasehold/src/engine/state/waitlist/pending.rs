@@ -386,6 +386,12 @@ impl PendingAcquire {
         self.in_flight.is_none() && self.is_waiting()
     }
 
+    /// Whether the recheck task may send a request for this owner. That would queue an owner that has stopped waiting,
+    /// whose caller no longer reads a grant.
+    pub(super) fn can_recheck(&self) -> bool {
+        self.is_waiter() && self.is_idle()
+    }
+
     /// Records that a request is being sent, and returns the time of its first transmission.
     pub(super) fn begin_request(&mut self, purpose: Purpose, now: Moment) -> Moment {
         self.in_flight = Some(purpose);

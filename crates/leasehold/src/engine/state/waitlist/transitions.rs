@@ -33,6 +33,9 @@ pub(crate) struct Waitlist {
     pub(super) owners: BTreeMap<u64, Box<PendingAcquire>>,
     pub(super) locks: AwaitedLocks,
     vacated: VacatedTickets,
+    /// The transitions since the invariants were last checked.
+    #[cfg(test)]
+    pub(super) unchecked_transitions: std::cell::Cell<usize>,
 }
 
 /// What must follow a transition, once the table is unlocked.
@@ -98,7 +101,8 @@ impl Waitlist {
 
     /// Records an acquire request as in flight. Its result must be passed to [`on_reply`](Self::on_reply).
     ///
-    /// Returns `None` if the owner has a result to handle, or a request in flight, whose reply serves just as well.
+    /// Returns `None` if the owner has a result to handle, or a request in flight, whose reply serves just as well. It
+    /// also refuses a recheck if the owner has stopped waiting while that recheck was waiting for room in the window.
     pub(crate) fn begin_request(
         &mut self,
         owner: OwnerId,
@@ -106,7 +110,9 @@ impl Waitlist {
         conditions: &Conditions<'_>,
     ) -> Option<Request> {
         let Conditions { now, shard, .. } = *conditions;
-        let pending = self.owners.get_mut(&owner.count).filter(|pending| pending.is_idle())?;
+        let may_send =
+            if purpose == Purpose::Recheck { PendingAcquire::can_recheck } else { PendingAcquire::is_idle };
+        let pending = self.owners.get_mut(&owner.count).filter(|pending| may_send(pending))?;
         let policy = RecheckPolicy::of(self.locks.get(&pending.spec.keys), shard.delivery);
         Some(Request {
             owner,
@@ -547,12 +553,12 @@ impl Waitlist {
         })
     }
 
-    /// Returns the next waiter that must rejoin this lock's queue, or else its probe. A waiter that is not idle is
-    /// skipped, because it has a result, or a request in flight that can queue it.
+    /// Returns the next waiter that must rejoin this lock's queue, or else its probe. An owner is skipped if it has
+    /// stopped waiting, has a result, or has a request in flight that can queue it.
     pub(crate) fn next_requeue(&mut self, keys: &Keys) -> Option<u64> {
         let lock = self.locks.get_mut(keys)?;
         let mut owners = std::iter::from_fn(|| lock.requeue.pop().or_else(|| lock.probe.take()));
-        owners.find(|owner| self.owners.get(owner).is_some_and(|pending| pending.is_idle()))
+        owners.find(|owner| self.owners.get(owner).is_some_and(|pending| pending.can_recheck()))
     }
 
     pub(crate) fn cancel_requeues(&mut self, filter: impl Fn(&Keys) -> bool) {

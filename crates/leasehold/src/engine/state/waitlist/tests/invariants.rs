@@ -6,12 +6,16 @@ use super::super::awaited::position;
 use super::Waitlist;
 use crate::lease::claim_time;
 
-/// The check reads every owner, so it would make the tests of long queues quadratic.
-const MAX_CHECKED_OWNERS: usize = 12;
+/// A table of up to this many owners is checked after every transition.
+const SMALL_TABLE: usize = 12;
 
 impl Waitlist {
+    /// The check reads every owner, which would make the tests of long queues quadratic. A large table is therefore
+    /// checked once in as many transitions as it has owners.
     pub(crate) fn check_invariants(&self) {
-        if self.owners.len() > MAX_CHECKED_OWNERS {
+        let transitions = self.unchecked_transitions.take() + 1;
+        if self.owners.len() > SMALL_TABLE.max(transitions) {
+            self.unchecked_transitions.set(transitions);
             return;
         }
         let mut expected = BTreeMap::<_, Vec<_>>::new();

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::backend::api::{AcquireReply, Grant, Reply, ServerTime, ShardStatus, Ticket};
-use crate::base::{OwnerId, Rng};
+use crate::base::Rng;
 use crate::lease::GrantSource;
 use crate::types::{Busy, Remaining};
 
@@ -37,10 +37,6 @@ struct Client {
     /// The earliest time at which the lock needs a recheck that has not been sent.
     needs_recheck_at: Option<Moment>,
     last_reply_at: Moment,
-}
-
-fn owner(count: u64) -> OwnerId {
-    OwnerId { client: uuid::Uuid::nil(), count }
 }
 
 impl Client {

@@ -1,7 +1,8 @@
 //! The order of a lock's waiters, and its recheck timer.
 
 use super::*;
-use crate::backend::api::Ticket;
+use crate::backend::api::{ShardStatus, Ticket};
+use crate::base::Rng;
 
 /// Returns a waitlist with one waiter per entry. Owners are numbered from 1.
 fn waitlist_with(waiters: &[(&str, Option<u64>)]) -> Waitlist {
@@ -118,4 +119,47 @@ fn missed_push_requeues_all_parties_of_a_barrier() {
         waitlist.locks.missed_push(&keys, at(1));
         assert_eq!(waitlist.locks.get(&keys).unwrap().queue_uncertain, all_requeue);
     }
+}
+
+/// Returns a waitlist whose owner 2 has no ticket, and is listed for a requeue because owner 1 has seen a lost queue.
+fn requeueing_waitlist() -> Waitlist {
+    let mut waitlist = waitlist_with(&[("a", Some(1)), ("a", None)]);
+    assert!(waitlist.locks.get_mut(&keys("a")).unwrap().start_requeue(1));
+    waitlist
+}
+
+/// Recalls the waiters without a ticket into a crowd, and takes the next step for the caller of owner 2.
+fn recall_second_owner(waitlist: &mut Waitlist) {
+    let _effects = waitlist.recall(&spec("a"));
+    assert!(matches!(waitlist.get(2).unwrap().stage(), Stage::Ready(Ok(Turn::Recalled))));
+    waitlist.stop_waiting(2);
+}
+
+#[test]
+fn requeue_skips_an_owner_that_has_stopped_waiting() {
+    let mut waitlist = requeueing_waitlist();
+    recall_second_owner(&mut waitlist);
+    assert_eq!(waitlist.next_requeue(&keys("a")), None);
+}
+
+#[test]
+fn recheck_is_not_sent_if_its_owner_stops_waiting_before_the_window_has_room() {
+    let mut waitlist = requeueing_waitlist();
+    assert_eq!(waitlist.next_requeue(&keys("a")), Some(2));
+    recall_second_owner(&mut waitlist);
+    let rng = &Rng::new(1);
+    let conditions = Conditions { now: at(1), shard: ShardStatus::default(), retry_delay: MIN_INTERVAL, rng };
+    assert!(waitlist.begin_request(owner(2), Purpose::Recheck, &conditions).is_none());
+    assert!(
+        waitlist.begin_request(owner(2), Purpose::Try, &conditions).is_some(),
+        "the caller can still try"
+    );
+}
+
+#[test]
+#[should_panic(expected = "a lock orders its waiters")]
+fn invariants_of_a_large_table_are_checked_once_in_as_many_transitions_as_it_has_owners() {
+    let mut waitlist = waitlist_with(&[("a", None); 100]);
+    waitlist.locks.get_mut(&keys("a")).unwrap().waiting.pop_first();
+    (0..100).for_each(|_| waitlist.check_invariants());
 }
