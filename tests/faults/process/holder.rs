@@ -7,14 +7,16 @@
 //! | `run LOCK MS`   | Runs endless work under the lock.              | `running TOKEN`, then `ran REASON` |
 //! | `hand-off LOCK` | Acquires, and hands the hold off.              | `handed-off HANDOFF`               |
 //! | `adopt HANDOFF` | Adopts a hold.                                 | `held TOKEN`                       |
+//! | `confirm`       | Confirms the first hold continuously.          |                                    |
+//! | `deadline`      | Prints the earliest deadline of all holds.     | `deadline MICROSECONDS`            |
 //! | `activity`      | Prints the timestamps described at `Activity`. | `activity LAST_HELD LAST_POLL`     |
 #![allow(clippy::unwrap_used, reason = "this test program fails by panicking")]
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use leasehold::{Client, Held};
+use leasehold::{Client, Guard, Held};
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Returns the system-wide monotonic clock in microseconds.
@@ -29,6 +31,8 @@ struct Activity {
     last_held: AtomicU64,
     /// The last time that the work of `run` was polled.
     last_poll: AtomicU64,
+    /// The hold of `run`.
+    running: OnceLock<Held>,
 }
 
 #[tokio::main]
@@ -89,6 +93,7 @@ async fn serve(client: &Client, activity: &Arc<Activity>) {
                 let activity = activity.clone();
                 tokio::spawn(async move {
                     let work = async move |held: Held| -> () {
+                        activity.running.get_or_init(|| held.clone());
                         println!("running {}", held.token().sequence());
                         loop {
                             activity.last_poll.store(now(), Ordering::SeqCst);
@@ -98,6 +103,13 @@ async fn serve(client: &Client, activity: &Arc<Activity>) {
                     let error = lock.run(work).await.err();
                     println!("ran {:?}", error.and_then(|error| error.lost_reason()));
                 });
+            }
+            ["confirm"] => confirm_continuously(guards[0].held(), activity.clone()),
+            ["deadline"] => {
+                let start = now();
+                let holds = guards.iter().map(Guard::held).chain(activity.running.get().cloned());
+                let remaining = holds.map(|held| held.remaining()).min().unwrap();
+                println!("deadline {}", start + u64::try_from(remaining.as_micros()).unwrap());
             }
             ["activity"] => {
                 let last_held = activity.last_held.load(Ordering::SeqCst);
@@ -109,24 +121,26 @@ async fn serve(client: &Client, activity: &Arc<Activity>) {
     }
 }
 
-/// Checks the hold continuously, locally from a thread and with the server from a task.
+/// Checks the hold continuously from a thread, without asking the server.
 fn check_continuously(held: Held, activity: Arc<Activity>) {
-    let thread_held = held.clone();
-    let thread_activity = activity.clone();
     std::thread::spawn(move || {
         loop {
             let start = now();
-            if thread_held.is_held() {
-                thread_activity.last_held.fetch_max(start, Ordering::SeqCst);
+            if held.is_held() {
+                activity.last_held.fetch_max(start, Ordering::SeqCst);
             }
             let start = now();
-            if !thread_held.remaining().is_zero() {
-                thread_activity.last_held.fetch_max(start, Ordering::SeqCst);
+            if !held.remaining().is_zero() {
+                activity.last_held.fetch_max(start, Ordering::SeqCst);
             }
             // No sleep here: after SIGCONT, this check should run before the library's own timers do.
             std::thread::yield_now();
         }
     });
+}
+
+/// Checks the hold continuously with the server.
+fn confirm_continuously(held: Held, activity: Arc<Activity>) {
     tokio::spawn(async move {
         loop {
             let start = now();

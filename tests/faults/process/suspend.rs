@@ -8,20 +8,21 @@ use leasehold_tests::{client, client_without_push};
 
 use super::controller::{Process, SOON, now};
 
-/// Suspends a process that holds `a`, `b` and `c` with leases of 1.5 s, at a moment when no renewal is due. A renewal
-/// that has begun before the suspension would be sent after it.
-async fn suspend_between_renewals(process: &Process, server: &Server) {
-    let mut admin = server.admin().await;
+/// Suspends a process whose holds have leases of 3 s, after their renewals have been answered and before the next is
+/// due. A request that has begun before the suspension would be sent after it.
+async fn suspend_between_renewals(process: &mut Process) {
     eventually("the process is suspended between two renewals", SOON, async || {
-        process.suspend().await;
-        for lock in ["a", "b", "c"] {
-            // A renewal is due when 1 s is left.
-            if admin.call(&["PTTL", &format!("{}{lock}", server.prefix())]).await.int() < 1_200 {
-                process.resume();
-                return false;
-            }
+        // A deadline is at most 2.7 s after its request. The next renewal follows that request by at least 0.98 s.
+        let next_renewal = process.request_number("deadline", "deadline").await - 1_725_000;
+        if now() >= next_renewal {
+            return false;
         }
-        true
+        process.suspend().await;
+        let is_in_time = now() < next_renewal;
+        if !is_in_time {
+            process.resume();
+        }
+        is_in_time
     })
     .await;
 }
@@ -33,17 +34,17 @@ async fn expired_holder_never_reports_held_renews_or_works_after_resuming() {
     let mut admin = server.admin().await;
     let client = client_without_push(&server).await;
     let mut process = Process::holder(&server).await;
-    let held = process.request_number("hold a 1500", "held").await;
-    let running = process.request_number("run b 1500", "running").await;
-    // The program never checks this hold, so only the background thread can detect its expiry.
-    let kept = process.request_number("keep c 1500", "held").await;
+    let held = process.request_number("hold a 3000", "held").await;
+    let running = process.request_number("run b 3000", "running").await;
+    // The program never checks this hold after the suspension, so only the background thread can detect its expiry.
+    let kept = process.request_number("keep c 3000", "held").await;
     eventually("the process checks its hold and runs its work", SOON, async || {
         let activity = process.activity().await;
         activity.last_held > 0 && activity.last_poll > 0
     })
     .await;
 
-    suspend_between_renewals(&process, &server).await;
+    suspend_between_renewals(&mut process).await;
     let mut next = Vec::new();
     for (lock, before) in [("a", held), ("b", running), ("c", kept)] {
         // A fixed hold sends nothing for a third of its lease, so it does not affect the counts below.
@@ -52,13 +53,15 @@ async fn expired_holder_never_reports_held_renews_or_works_after_resuming() {
         assert!(guard.token().sequence() > before, "the token did not increase");
         next.push(guard);
     }
+    // A confirmation renews the lease too, so none may begin before the suspension.
+    process.send("confirm").await;
     let before = stats(&mut admin).await;
     let resumed = now();
     process.resume();
 
     assert_eq!(process.expect_reply("ran").await, "Some(Expired)");
-    // The process releases its three holds in the background. Any stray renewal would follow within one
-    // lease.
+    // The process releases its three holds in the background. Any stray renewal would follow within a third
+    // of the lease.
     eventually("the process releases its holds", SOON, async || {
         (stats(&mut admin).await - before.clone()).scripts() >= 3
     })
