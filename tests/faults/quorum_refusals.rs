@@ -40,7 +40,7 @@ impl Servers {
     async fn client(&self, lease: Duration) -> QuorumClient {
         let client = QuorumClient::builder(self.0.iter().map(|member| member.proxy.url()));
         let client = client.prefix(self.0[0].server.prefix()).lease(lease).settle(lease);
-        client.retry(ms(10), ms(100), ms(10)).connect().await.unwrap()
+        client.command_timeout(ms(5_000)).retry(ms(10), ms(100), ms(10)).connect().await.unwrap()
     }
 }
 

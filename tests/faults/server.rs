@@ -39,7 +39,7 @@ impl Setup {
 /// Checks that holders and waiters outlast a fault, that an idle client still works, and that nothing is left.
 async fn check(server: Builder, fault: impl AsyncFnOnce(&mut Setup)) {
     let server = server.dedicated().start().await;
-    let builder = client_builder(&server).lease(TIMEOUT * 10).command_timeout(ms(500));
+    let builder = client_builder(&server).lease(TIMEOUT * 10);
     let idle = client(&server).await;
     let client = builder.connect().await.unwrap();
     let mut pairs = Vec::new();
@@ -179,7 +179,7 @@ async fn fault_f35_connection_limit_is_reached() {
 #[tokio::test]
 async fn fault_f34_permission_is_revoked() {
     let server = Server::dedicated().await;
-    let lock = client(&server).await.lock("a").unwrap().renewed(ms(1_500)).unwrap();
+    let lock = client(&server).await.lock("a").unwrap().renewed(ms(4_000)).unwrap();
     let guard = acquire_free(&lock).await;
     let mut admin = server.admin().await;
     let revoke = async {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{AllLocks, Client, Outcome};
 use leasehold_testkit::{Cluster, Server, ShardingProxy};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, wait_for_waiters};
+use leasehold_tests::{acquire_free, client_builder, wait_for_waiters};
 
 /// Far longer than any step takes, and shorter than the default lease.
 const SOON: Duration = Duration::from_secs(20);
@@ -23,7 +23,8 @@ async fn assert_1000_names_work(client: &Client, stem: &str) -> AllLocks {
 #[tokio::test]
 async fn multi_lock_takes_1000_names() {
     let server = Server::dedicated().await;
-    let all = assert_1000_names_work(&client(&server).await, "job:").await;
+    let client = client_builder(&server).command_timeout(SOON).connect().await.unwrap();
+    let all = assert_1000_names_work(&client, "job:").await;
 
     let last = all.locks().last().unwrap();
     let blocker = acquire_free(last).await;
@@ -40,7 +41,12 @@ async fn multi_lock_takes_1000_names() {
 #[tokio::test]
 async fn multi_lock_takes_1000_names_in_a_cluster() {
     let Some(cluster) = Cluster::start(2, 0).await else { return };
-    let client = Client::builder(&cluster.url()).prefix(cluster.prefix()).connect().await.unwrap();
+    let client = Client::builder(&cluster.url())
+        .prefix(cluster.prefix())
+        .command_timeout(SOON)
+        .connect()
+        .await
+        .unwrap();
     assert_1000_names_work(&client, "job:").await;
     assert_1000_names_work(&client, "{job}:").await;
 }
@@ -49,6 +55,11 @@ async fn multi_lock_takes_1000_names_in_a_cluster() {
 async fn multi_lock_takes_1000_names_behind_a_sharding_proxy() {
     let shards = [Server::dedicated().await, Server::dedicated().await];
     let proxy = ShardingProxy::to(&shards);
-    let client = Client::builder(proxy.url()).prefix(shards[0].prefix()).connect().await.unwrap();
+    let client = Client::builder(proxy.url())
+        .prefix(shards[0].prefix())
+        .command_timeout(SOON)
+        .connect()
+        .await
+        .unwrap();
     assert_1000_names_work(&client, "job:").await;
 }

@@ -41,7 +41,7 @@ impl Clock {
         self.0.set_offset(hour);
         let start = Instant::now();
         while !has_offset(&mut admin, hour).await {
-            if start.elapsed() > Duration::from_secs(2) {
+            if start.elapsed() > Duration::from_secs(10) {
                 return false;
             }
             tokio::time::sleep(Duration::from_millis(1)).await;

@@ -14,7 +14,7 @@ async fn killed_holder_blocks_the_lock_until_its_lease_expires() {
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let mut process = Process::holder(&server).await;
-    let first = process.request_number("hold a 2000", "held").await;
+    let first = process.request_number("keep a 4000", "held").await;
     let next = tokio::spawn({
         let lock = client.lock("a").unwrap();
         async move { lock.max_wait(SOON).acquire().await.unless_busy() }
@@ -61,7 +61,7 @@ async fn sigterm_releases_all_holds_and_exits_cleanly() {
     let mut process = Process::holder(&server).await;
     let mut next = JoinSet::new();
     for n in 0..20 {
-        process.request_number(&format!("hold a{n} 30000"), "held").await;
+        process.request_number(&format!("keep a{n} 30000"), "held").await;
         let lock = client.lock(&format!("a{n}")).unwrap();
         next.spawn(async move { lock.max_wait(SOON).acquire().await.unless_busy() });
     }

@@ -16,7 +16,8 @@ use leasehold_testkit::{Direction, Relay, Server};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{Limited, current_thread_runtime};
 
-const LEASE: Duration = Duration::from_millis(1_500);
+use crate::support::{SEVERAL_RENEWALS, SHORT};
+
 const SOON: Duration = Duration::from_secs(20);
 
 fn run<T>(future: impl Future<Output = T>) -> T {
@@ -43,16 +44,16 @@ fn a_job_keeps_its_lock_for_several_leases_and_then_hands_it_over() {
     let (server, one, two) = two_clients();
     let rival = two.lock("a").unwrap();
     let job = |held: leasehold::blocking::Held| {
-        assert!(rival.max_wait(Duration::from_millis(500)).acquire().is_busy());
+        assert!(rival.max_wait(SHORT / 2).acquire().is_busy());
         run(async { Inspector::on(&server).await.wait_for_queue_len("a", 0).await });
         let rival = rival.clone();
         let waiter = thread::spawn(move || rival.acquire().unwrap());
         until_queued(&server, "a");
-        thread::sleep(LEASE * 2);
+        thread::sleep(SEVERAL_RENEWALS);
         assert!(held.is_held() && !waiter.is_finished());
         (held.token(), waiter)
     };
-    let done = one.lock("a").unwrap().renewed(LEASE).unwrap().run(job).unwrap();
+    let done = one.lock("a").unwrap().renewed(SHORT).unwrap().run(job).unwrap();
     assert_eq!(done.release.unwrap(), Outcome::Released);
     let (first, waiter) = done.output;
     assert!(waiter.join().unwrap().token() > first);
@@ -69,7 +70,7 @@ fn a_loss_is_reported_to_a_watching_thread_and_by_run() {
         assert_eq!((states.changed(), states.changed()), (Some(HoldState::Lost(reason)), None));
         reason
     };
-    let done = one.lock("a").unwrap().renewed(LEASE).unwrap().run(job).unwrap();
+    let done = one.lock("a").unwrap().renewed(SHORT).unwrap().run(job).unwrap();
     assert!(matches!(done.output, LostReason::Taken | LostReason::Gone), "{done:?}");
     assert_eq!(done.release.unwrap(), Outcome::Lost(done.output));
 }
@@ -291,7 +292,7 @@ fn an_election_is_observed_and_run_again_after_a_loss() {
     let mut leaders = two.election("a").unwrap().observe();
     assert!(leaders.next().unwrap().unwrap().is_none());
     assert!(leaders.next_within(Duration::from_millis(20)).is_none());
-    let election = one.election("a").unwrap().renewed(LEASE).unwrap();
+    let election = one.election("a").unwrap().renewed(SHORT).unwrap();
     let leadership = election.campaign("one").unwrap();
     let leader = leaders.next_within(SOON).unwrap().unwrap().unwrap();
     assert_eq!((leader.term(), leader.value()), (leadership.term(), leadership.value()));
@@ -361,7 +362,7 @@ fn a_limited_campaign_and_a_new_value_work_without_async() {
     let one = one.election("a").unwrap();
     let two = two.election("a").unwrap();
     let mut leadership = one.no_wait().campaign("starting").unwrap();
-    assert!(two.max_wait(LEASE).campaign("two").is_busy());
+    assert!(two.max_wait(Duration::from_millis(1_500)).campaign("two").is_busy());
     leadership.set_value("ready").unwrap();
     assert_eq!((two.leader().unwrap().unwrap().value(), leadership.value()), ("ready", "ready"));
 }

@@ -3,6 +3,7 @@
 use leasehold::{LostReason, Outcome};
 use leasehold_testkit::{Cluster, Failover, Server, eventually, stats};
 use leasehold_tests::acquire_free;
+use leasehold_tests::inspector::Inspector;
 
 use crate::support::{
     LONG, TIMEOUT, builder, connect, finish, spawn_waiter, wait_for_primary, wait_for_queue,
@@ -37,6 +38,7 @@ async fn waiters_keep_their_order_and_their_push_after_a_move_and_a_failover() {
     cluster.fail_over(promoted, Failover::Coordinated).await;
     eventually("the waiters follow the failover", TIMEOUT, async || shard_channels(promoted).await == 3)
         .await;
+    Inspector::on(promoted).await.wait_until_subscribed("job").await;
 
     for waiter in waiters {
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);

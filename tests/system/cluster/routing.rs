@@ -74,6 +74,16 @@ async fn a_cluster_url_is_refused_by_a_standalone_server() {
 #[tokio::test]
 async fn overlapping_multi_locks_across_shards_do_not_deadlock() {
     let Some(cluster) = Cluster::start(3, 0).await else { return };
+    // Names with one hash tag need only one script. This comes first, so that no other request is counted.
+    let counted =
+        builder(&cluster.url(), cluster.prefix()).without_push().lease(LONG).command_timeout(TIMEOUT);
+    let same_tag = counted.connect().await.unwrap().all(["{order}:a", "{order}:b"]).unwrap().no_wait();
+    let _ = same_tag.acquire().await.unwrap().release().await;
+    let mut admin = cluster.primary_of("{order}").await.admin().await;
+    let before = stats(&mut admin).await.scripts();
+    let _both = same_tag.acquire().await.unwrap();
+    assert_eq!(stats(&mut admin).await.scripts() - before, 1);
+
     let mut names = Vec::new();
     for (node, stem) in cluster.primaries().await.into_iter().zip(["a", "b", "c"]) {
         names.push(cluster.name_on(node, stem).await);
@@ -100,14 +110,6 @@ async fn overlapping_multi_locks_across_shards_do_not_deadlock() {
         })
         .await;
     }
-
-    // Names with one hash tag need only one script.
-    let same_tag = client.all(["{order}:a", "{order}:b"]).unwrap();
-    let _ = same_tag.acquire().await.unwrap().release().await;
-    let mut admin = cluster.primary_of("{order}").await.admin().await;
-    let before = stats(&mut admin).await.scripts();
-    let _both = same_tag.no_wait().acquire().await.unwrap();
-    assert!(stats(&mut admin).await.scripts() - before <= 2, "one acquisition, and perhaps a renewal");
 }
 
 #[tokio::test]

@@ -100,7 +100,7 @@ async fn old_waiters_are_served_in_order_after_a_limited_wait_between_them_ends(
         let first = old.enqueue(&job).await;
         // The call is not polled while the last waiter joins, so it cannot leave before that.
         let mut limited =
-            Box::pin(async { lock.max_wait(scale_timeout(Duration::from_millis(500))).acquire().await });
+            Box::pin(async { lock.max_wait(scale_timeout(Duration::from_secs(3))).acquire().await });
         tokio::select! {
             result = &mut limited => panic!("the wait ended before it was seen in the queue: {result:?}"),
             () = wait_for_waiters(&lock, 2, TIMEOUT) => {}

@@ -16,6 +16,7 @@ use sqlx::query;
 use tokio::time::Instant;
 
 use crate::fencing::support::databases;
+use crate::support::SHORT;
 
 #[tokio::test(start_paused = true)]
 async fn attach_fails_after_the_hold_ends() {
@@ -72,7 +73,7 @@ async fn timeout_ends_on_release() {
 #[tokio::test]
 async fn timeout_does_not_poll_after_a_freeze_past_the_deadline() {
     let server = Server::start().await;
-    let lock = client(&server).await.lock("frozen").unwrap().fixed(Duration::from_millis(400)).unwrap();
+    let lock = client(&server).await.lock("frozen").unwrap().fixed(SHORT).unwrap();
     let guard = acquire_free(&lock).await;
     // Let the client's background tasks go to sleep until the hold expires.
     guard.confirm().await.unwrap();
@@ -80,7 +81,7 @@ async fn timeout_does_not_poll_after_a_freeze_past_the_deadline() {
     let mut polls = 0;
     let work = poll_fn(|context| {
         polls += 1;
-        std::thread::sleep(Duration::from_millis(500));
+        std::thread::sleep(SHORT);
         context.waker().wake_by_ref();
         if polls == 1 { Poll::Pending } else { Poll::Ready(()) }
     });

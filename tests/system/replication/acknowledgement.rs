@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Ack, Client, ErrorKind, Guard, Lock, LostReason, Outcome, QuorumClient};
 use leasehold_testkit::{Cluster, Failover, Relay, Replicated, Server, eventually, stats};
 use leasehold_tests::kinds::KINDS;
-use leasehold_tests::{Limited, acquire_free, ms};
+use leasehold_tests::ms;
 
 use crate::support::workload::Workload;
 use crate::support::{LONG, TIMEOUT, builder, connect, exists, finish, wait_for_primary};
@@ -46,7 +46,7 @@ async fn every_kind_of_hold_is_on_the_replicas_when_it_is_returned() {
     finish("a wait that stores nothing", latch.wait()).await.unwrap();
 
     // The renewals on the third connection must not count as changes, and a deletion must.
-    let guard = acquire_free(&client.lock("tracked").unwrap().renewed(LONG).unwrap()).await;
+    let guard = acquire(&client.lock("tracked").unwrap().renewed(LONG).unwrap()).await;
     eventually("the key is tracked", TIMEOUT, async || {
         admin.call(&["INFO", "stats"]).await.text().contains("tracking_total_keys:1")
     })
@@ -91,7 +91,12 @@ async fn cluster_failovers_give_no_second_holder() {
         }
         cluster.wait_until_settled().await;
         wait_for_primary(&clients[1], new).await;
-        assert!(clients[1].lock(fault).unwrap().no_wait().acquire().await.is_busy(), "{fault}");
+        let rival = clients[1].lock(fault).unwrap().no_wait();
+        // A try reports a busy lock only if the replica acknowledges a write in time.
+        eventually(&format!("the lock {fault} is busy"), TIMEOUT, async || {
+            rival.acquire().await.expect_err(fault).busy().is_some()
+        })
+        .await;
         assert_eq!(before.release().await.unwrap(), Outcome::Released, "{fault}");
     }
     workload.wait_for_progress().await;
@@ -109,7 +114,7 @@ async fn acknowledgement_follows_an_address_to_the_new_primary() {
     }
     let relay = Relay::to(old);
     let lock = acknowledged(&relay.url(), servers.prefix(), Ack::replicas(1)).await.lock("job").unwrap();
-    assert_eq!(acquire_free(&lock).await.release().await.unwrap(), Outcome::Released);
+    assert_eq!(acquire(&lock).await.release().await.unwrap(), Outcome::Released);
 
     new.promote().await;
     old.admin().await.call(&["REPLICAOF", "127.0.0.1", &new.port().to_string()]).await;
@@ -122,7 +127,7 @@ async fn fsync_needs_a_server_that_writes_to_disk() {
     let server = Server::builder().arg("appendonly", "yes").arg("appendfsync", "always").start().await;
     let connected = builder(&server.url(), server.prefix()).acknowledge(Ack::fsync(0)).connect().await;
     if server.version_number() >= (7, 2) {
-        assert!(acquire_free(&connected.unwrap().lock("job").unwrap()).await.is_held());
+        assert!(acquire(&connected.unwrap().lock("job").unwrap()).await.is_held());
         server.admin().await.call(&["CONFIG", "SET", "appendonly", "no"]).await;
     }
     let error =

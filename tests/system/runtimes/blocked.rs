@@ -1,21 +1,21 @@
 //! The lease does not depend on the caller's runtime.
 
-use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use leasehold::{Client, Guard, HoldState, Lock, LostReason, Outcome, QuorumClient};
-use leasehold_testkit::{Direction, Relay, Server, eventually, scale_timeout};
+use leasehold_testkit::{Direction, Fault, Proxy, Relay, Server, eventually, scale_timeout};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
 use leasehold_tests::{
-    Limited, acquire_free, builder_via, client, client_builder, client_without_push, current_thread_runtime,
-    ms,
+    Limited, acquire_free, builder_through, builder_via, client, client_builder, client_without_push,
+    current_thread_runtime, ms,
 };
 
 use super::SOON;
-
-const LEASE: Duration = ms(1_500);
+use crate::support::{SEVERAL_RENEWALS, SHORT};
 
 /// Blocks the thread, and with it a current-thread runtime, until `condition` holds.
 fn block_until(what: &str, limit: Duration, condition: impl Fn() -> bool) {
@@ -33,15 +33,15 @@ async fn every_kind_of_hold_outlasts_a_blocked_runtime() {
     let rival = client(&server).await;
     let mut holds = Vec::new();
     for kind in KINDS {
-        holds.push(kind.handle(&worker, &format!("{kind:?}")).renewed(LEASE).acquire_free().await);
+        holds.push(kind.handle(&worker, &format!("{kind:?}")).renewed(SHORT).acquire_free().await);
     }
     let voters = [Server::dedicated().await, Server::dedicated().await, Server::dedicated().await];
     let builder = QuorumClient::builder(voters.iter().map(Server::url)).prefix(voters[0].prefix());
-    let quorum = builder.settle(Duration::ZERO).lease(LEASE).connect().await.unwrap();
+    let quorum = builder.settle(Duration::ZERO).lease(SHORT).command_timeout(SOON).connect().await.unwrap();
     let voted = with_timeout(quorum.lock("a").unwrap().acquire()).await.unwrap();
-    // The grant lasts for 1 s, and is claimed while the runtime is blocked.
-    let granted = acquire_by_hand_over(&server, &worker.lock("a").unwrap().renewed(LEASE * 2).unwrap()).await;
-    thread::sleep(LEASE * 2);
+    // The grant lasts for 2 s, and is claimed while the runtime is blocked.
+    let granted = acquire_by_hand_over(&server, &worker.lock("a").unwrap().renewed(SHORT * 3).unwrap()).await;
+    thread::sleep(SEVERAL_RENEWALS);
     for guard in [voted, granted] {
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
@@ -79,7 +79,7 @@ async fn a_hold_outlasts_one_blocked_worker_of_eight() {
 async fn an_expiry_is_reported_in_every_way_while_the_runtime_is_blocked() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let client = builder_via(&relay, &server).lease(LEASE).connect().await.unwrap();
+    let client = builder_via(&relay, &server).lease(SHORT).connect().await.unwrap();
     let guard = acquire_free(&client.lock("a").unwrap()).await;
     let token = guard.cancellation_token();
     let states = guard.states();
@@ -133,10 +133,10 @@ fn a_static_client_works_after_its_first_runtime_has_ended() {
     static CLIENT: OnceLock<Client> = OnceLock::new();
     let server = current_thread_runtime().block_on(Server::start());
     let kept = current_thread_runtime().block_on(async {
-        let connected = client_builder(&server).lease(LEASE).connect().await.unwrap();
-        acquire_free(&CLIENT.get_or_init(|| connected).lock("kept").unwrap()).await
+        let connected = client_builder(&server).connect().await.unwrap();
+        acquire_free(&CLIENT.get_or_init(|| connected).lock("kept").unwrap().renewed(SHORT).unwrap()).await
     });
-    thread::sleep(LEASE * 2);
+    thread::sleep(SEVERAL_RENEWALS);
     for _ in 0..2 {
         current_thread_runtime().block_on(async {
             let lock = CLIENT.get().unwrap().lock("a").unwrap();
@@ -160,29 +160,32 @@ fn a_client_works_from_another_runtime_while_its_first_is_idle() {
 /// The background connection cannot be reopened, so the call falls back to a connection that is not being driven.
 #[test]
 fn a_call_that_timed_out_in_an_idle_runtime_is_never_sent() {
-    // The order of the two connections varies, so each is cut more than once.
-    for lost in [0, 1, 0, 1] {
-        let first = current_thread_runtime();
-        let server = first.block_on(Server::dedicated());
-        let relay = Relay::to(&server);
-        let client = first.block_on(builder_via(&relay, &server).command_timeout(ms(100)).connect()).unwrap();
-        let lock = client.lock("a").unwrap();
-        let mut inspector = first.block_on(Inspector::on(&server));
-        let (_, calls) =
-            first.block_on(async { (lock.inspect().await.unwrap(), inspector.stats().await.scripts()) });
-        relay.refuse();
-        relay.conn(lost).cut();
-        thread::sleep(ms(200));
-        let answered = current_thread_runtime().block_on(lock.inspect()).is_ok();
-        first.block_on(async {
-            tokio::time::sleep(ms(200)).await;
-            assert_eq!(
-                inspector.stats().await.scripts() - calls,
-                u64::from(answered),
-                "without connection {lost}"
-            );
-        });
-    }
+    let first = current_thread_runtime();
+    let server = first.block_on(Server::dedicated());
+    let proxy = Proxy::to(&server);
+    let builder = builder_through(proxy.detour(), &server).command_timeout(ms(100));
+    let client = first.block_on(builder.connect()).unwrap();
+    first.block_on(eventually("both connections are open", SOON, async || {
+        server.admin().await.call(&["CLIENT", "LIST"]).await.text().matches("name=leasehold-").count() == 2
+    }));
+    let [late, next] = ["late", "next"].map(|name| client.lock(name).unwrap());
+    let key = late.name().as_bytes().to_vec();
+    let sent = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&sent);
+    // A request for `late` ends its connection, so each connection is counted at most once, whatever is retried.
+    proxy.on_request(move |request| {
+        let is_late = request.args.contains(&key);
+        counter.fetch_add(usize::from(is_late), Ordering::SeqCst);
+        (is_late || request.args[0] == b"AUTH").then_some(Fault::Lost)
+    });
+    current_thread_runtime().block_on(late.inspect()).unwrap_err();
+
+    let used_both = || sent.load(Ordering::SeqCst) > 1;
+    // This call follows the one that timed out on the remaining connection.
+    first.block_on(eventually("the next call is answered", SOON, async || {
+        next.inspect().await.is_ok() || used_both()
+    }));
+    assert!(!used_both(), "the call was sent after it had timed out");
 }
 
 /// Acquires `lock`, whose name is `a`, by a hand-over from another client.

@@ -1,13 +1,11 @@
 //! The addresses that a Sentinel announces.
 
-use leasehold_testkit::Sentinel;
-
 use crate::support::addresses::{CLOSED_PORT, assert_explained};
-use crate::support::builder;
+use crate::support::{builder, patient_sentinels};
 
 #[tokio::test]
 async fn an_unreachable_address_is_traced_to_the_sentinel() {
-    let Some(group) = Sentinel::start(1).await else { return };
+    let Some(group) = patient_sentinels().await else { return };
     let sentinel = group.sentinels()[0].address();
     let builder = || builder(&group.url_through(sentinel), group.prefix());
     let announcer = format!("the Sentinel {sentinel} announces");

@@ -5,13 +5,13 @@ use leasehold_testkit::{Sentinel, Server};
 use leasehold_tests::acquire_free;
 
 use crate::support::{
-    LONG, builder, connect, exists, finish, spawn_waiter, wait_for_primary, wait_for_queue,
+    LONG, builder, connect, exists, finish, patient_sentinels, spawn_waiter, wait_for_primary, wait_for_queue,
 };
 
 /// The old primary accepts writes for another ten seconds, so only the Sentinels can make the client leave it.
 #[tokio::test]
 async fn a_failover_is_followed_with_the_first_sentinel_down() {
-    let Some(group) = Sentinel::start(1).await else { return };
+    let Some(group) = patient_sentinels().await else { return };
     group.sentinels()[0].kill().await;
     let holder = builder(&group.url(), group.prefix()).lease(LONG).connect().await.unwrap();
     assert_eq!(holder.topology(), Topology::Sentinel);
@@ -34,7 +34,7 @@ async fn a_failover_is_followed_with_the_first_sentinel_down() {
 
 #[tokio::test]
 async fn mistakes_in_the_settings_are_named() {
-    let Some(group) = Sentinel::start(1).await else { return };
+    let Some(group) = patient_sentinels().await else { return };
     let (user, password) = group.sentinel_credentials();
     let addresses: Vec<_> = group.sentinels().iter().map(Server::address).collect();
     let listed =

@@ -1,14 +1,14 @@
 //! Primaries that an operator changes by hand, and Sentinels that refuse a subscription.
 
 use leasehold::Outcome;
-use leasehold_testkit::{Relay, Sentinel, eventually};
+use leasehold_testkit::{Relay, eventually};
 use leasehold_tests::log::Log;
 
-use crate::support::{LONG, TIMEOUT, builder, wait_for_primary};
+use crate::support::{LONG, TIMEOUT, builder, patient_sentinels, wait_for_primary};
 
 #[tokio::test]
 async fn a_primary_that_was_changed_by_hand_is_followed() {
-    let Some(group) = Sentinel::start(1).await else { return };
+    let Some(group) = patient_sentinels().await else { return };
     let client = builder(&group.url(), group.prefix()).lease(LONG).connect().await.unwrap();
     let guard = client.lock("job").unwrap().acquire().await.unwrap();
     group.wait_until_settled().await;
@@ -22,7 +22,7 @@ async fn a_primary_that_was_changed_by_hand_is_followed() {
 
 #[tokio::test]
 async fn a_sentinel_that_refuses_the_subscription_causes_one_warning() {
-    let Some(group) = Sentinel::start(1).await else { return };
+    let Some(group) = patient_sentinels().await else { return };
     let log = Log::capture();
     let sentinel = &group.sentinels()[0];
     let denied = sentinel.admin().await.call(&["ACL", "SETUSER", sentinel.user(), "resetchannels"]).await;

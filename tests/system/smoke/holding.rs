@@ -7,15 +7,16 @@ use leasehold_testkit::{Server, eventually};
 use leasehold_tests::{acquire_free, client, ms};
 
 use crate::smoke::SOON;
+use crate::support::SHORT;
 
 #[tokio::test]
 async fn a_renewed_hold_outlives_its_lease() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let guard = acquire_free(&client.lock("a").unwrap().renewed(ms(1_200)).unwrap()).await;
-    eventually("the hold is older than its lease", SOON, async || {
+    let guard = acquire_free(&client.lock("a").unwrap().renewed(SHORT).unwrap()).await;
+    eventually("the hold is older than its lease", SHORT + SOON, async || {
         let seen = client.lock("a").unwrap().inspect().await.unwrap();
-        seen.held().unwrap().holder().held_for() > Some(ms(1_500)) && guard.state() == HoldState::Safe
+        seen.held().unwrap().holder().held_for() > Some(SHORT + ms(1_000)) && guard.state() == HoldState::Safe
     })
     .await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -29,7 +30,7 @@ async fn fixed_lease_expires_and_can_be_extended() {
     let guard = acquire_free(&lock).await;
     assert_eq!(guard.lost().await, LostReason::Expired);
     assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Expired));
-    let guard = lock.acquire().await.unwrap();
+    let guard = lock.fixed(SHORT).unwrap().acquire().await.unwrap();
     for _ in 0..10 {
         let remaining = guard.extend_to(Duration::from_secs(10)).await.unwrap();
         assert!(remaining > Duration::from_secs(5) && remaining <= Duration::from_secs(10));

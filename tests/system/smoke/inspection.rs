@@ -31,9 +31,10 @@ async fn waits_for_a_foreign_lock_but_not_for_foreign_data() {
     let client = client(&server).await;
     let foreign = client.lock("foreign").unwrap();
     admin.call(&["HSET", foreign.name(), "285475da-9152-4c83-822a-67ee2f116a79:52", "1"]).await;
-    admin.call(&["PEXPIRE", foreign.name(), "1500"]).await;
+    admin.call(&["PEXPIRE", foreign.name(), "60000"]).await;
     assert!(foreign.no_wait().acquire().await.is_busy());
     assert!(matches!(foreign.inspect().await.unwrap(), Seen::Foreign(seen) if seen.kind() == "hash"));
+    admin.call(&["PEXPIRE", foreign.name(), "1500"]).await;
     let guard = tokio::time::timeout(Duration::from_secs(8), foreign.acquire())
         .await
         .expect("the foreign lease did not expire");

@@ -7,14 +7,14 @@ use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::{acquire_free, builder_via, client, client_with_push};
 
 use crate::smoke::SOON;
+use crate::support::SHORT;
 
 #[tokio::test]
 async fn partitioned_holder_learns_of_the_loss_before_another_client_acquires() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let relayed = builder_via(&relay, &server).connect().await.unwrap();
-    let guard =
-        acquire_free(&relayed.lock("a").unwrap().renewed(Duration::from_millis(1_500)).unwrap()).await;
+    let guard = acquire_free(&relayed.lock("a").unwrap().renewed(SHORT).unwrap()).await;
     let states = guard.states();
     let cancellation = guard.cancellation_token();
     let lock = client(&server).await.lock("a").unwrap();
@@ -37,7 +37,7 @@ async fn deleted_key_is_reported() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
-    let guard = acquire_free(&lock.clone().renewed(Duration::from_millis(900)).unwrap()).await;
+    let guard = acquire_free(&lock.clone().renewed(SHORT).unwrap()).await;
     server.admin().await.call(&["DEL", lock.name()]).await;
     assert_eq!(
         tokio::time::timeout(SOON, guard.lost()).await.expect("the loss was not reported"),
@@ -84,8 +84,7 @@ async fn hold_survives_reconnects() {
 async fn unresponsive_server_causes_an_error() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let builder = builder_via(&relay, &server).command_timeout(Duration::from_millis(150));
-    let client = builder.connect().await.unwrap();
+    let client = builder_via(&relay, &server).connect().await.unwrap();
     relay.pause(Direction::ToClient);
     let error = client.lock("a").unwrap().no_wait().acquire().await.unwrap_err();
     assert_eq!((error.kind(), error.phase()), (ErrorKind::TimedOut, Some(Phase::Acquire)), "{error}");

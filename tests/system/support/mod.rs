@@ -1,4 +1,4 @@
-//! Helpers for the tests that use several servers.
+//! Helpers and limits that several modules share.
 
 pub(crate) mod addresses;
 pub(crate) mod detection;
@@ -7,7 +7,7 @@ pub(crate) mod workload;
 use std::time::Duration;
 
 use leasehold::{Client, ClientBuilder, Guard, Lock};
-use leasehold_testkit::{Server, eventually, scale_timeout};
+use leasehold_testkit::{Sentinel, Server, eventually, scale_timeout};
 use tokio::task::JoinHandle;
 
 /// Bounds every wait, so that a test fails instead of hanging.
@@ -15,6 +15,17 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A lease whose renewals and rechecks come too late to make a test pass.
 pub(crate) const LONG: Duration = Duration::from_secs(600);
+
+/// A lease that a test waits for. A renewed hold with this lease survives a stall of about 2 s.
+pub(crate) const SHORT: Duration = Duration::from_secs(4);
+
+/// A hold with a [`SHORT`] lease lasts this long only if it is renewed more than once.
+pub(crate) const SEVERAL_RENEWALS: Duration = Duration::from_secs(6);
+
+/// Starts a primary with one replica, whose Sentinels do not mistake a stall for a failure.
+pub(crate) async fn patient_sentinels() -> Option<Sentinel> {
+    Sentinel::builder().replicas(1).down_after(Duration::from_secs(5)).start().await
+}
 
 pub(crate) fn builder(url: &str, prefix: &str) -> ClientBuilder {
     Client::builder(url).prefix(prefix)

@@ -4,8 +4,10 @@
 use std::time::Duration;
 
 use leasehold::{Ack, Client, ClientBuilder, Error, ErrorKind, Outcome};
-use leasehold_testkit::{Cluster, Proxy, Restriction, Sentinel, Server, eventually};
+use leasehold_testkit::{Cluster, Proxy, Restriction, Server, eventually};
 use leasehold_tests::{acquire_free, wait_for_waiters};
+
+use crate::support::patient_sentinels;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -76,7 +78,7 @@ async fn printed_rule_works_on_a_cluster_with_and_without_a_prefix() {
 
 #[tokio::test]
 async fn printed_rules_work_on_sentinels_and_with_acknowledgement() {
-    let Some(group) = Sentinel::start(1).await else { return };
+    let Some(group) = patient_sentinels().await else { return };
     let builder = || Client::builder(&group.url()).prefix(group.prefix());
     apply_printed_rule(group.sentinels(), builder).await;
     apply_printed_rule(group.nodes(), builder).await;

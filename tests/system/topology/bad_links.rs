@@ -10,10 +10,10 @@ use leasehold_tests::{
 };
 use tokio::time::{Instant, sleep};
 
+use crate::support::SHORT;
+
 /// Far longer than any step takes, and shorter than the default lease.
 const SOON: Duration = Duration::from_secs(20);
-
-const LEASE: Duration = ms(1_500);
 
 async fn with_timeout<T>(future: impl Future<Output = T>) -> T {
     tokio::time::timeout(scale_timeout(SOON), future).await.expect("timed out")
@@ -49,10 +49,10 @@ async fn a_client_works_with_the_last_connection_that_the_server_allows() {
     .await;
     assert_eq!(admin.call(&["CONFIG", "SET", "maxclients", "2"]).await.error(), None);
     let guard =
-        acquire_free(&client_builder(&server).lease(LEASE).connect().await.unwrap().lock("a").unwrap()).await;
+        acquire_free(&client_builder(&server).lease(SHORT).connect().await.unwrap().lock("a").unwrap()).await;
     let first_deadline = Instant::now() + guard.remaining();
     eventually("the hold is renewed twice", SOON, async || {
-        Instant::now() + guard.remaining() > first_deadline + LEASE / 2
+        Instant::now() + guard.remaining() > first_deadline + SHORT / 2
     })
     .await;
     let connections = inspector.connections().await;
@@ -64,20 +64,24 @@ async fn a_client_works_with_the_last_connection_that_the_server_allows() {
 async fn a_long_write_pause_does_not_pile_up_connections() {
     let server = Server::dedicated().await;
     let client = client_builder(&server).without_push().command_timeout(ms(50)).retry(ms(10), ms(50), ms(10));
-    let guard =
-        acquire_free(&client.lease(Duration::from_secs(9)).connect().await.unwrap().lock("a").unwrap()).await;
+    let lock = client.lease(Duration::from_secs(9)).connect().await.unwrap().lock("a").unwrap();
+    let guard = with_timeout(lock.acquire()).await.unwrap();
     let mut inspector = Inspector::on(&server).await;
     inspector.admin.call(&["CLIENT", "PAUSE", "60000", "WRITE"]).await;
     eventually("a renewal is overdue", SOON, async || guard.state().is_at_risk()).await;
     let mut peak = 0;
-    for _ in 0..100 {
+    let end = Instant::now() + Duration::from_secs(2);
+    while Instant::now() < end {
         peak = peak.max(inspector.connections().await.len());
         sleep(ms(20)).await;
     }
     inspector.admin.call(&["CLIENT", "UNPAUSE"]).await;
     // For each link: the current one, two that drain, a replacement, and one that is being closed.
     assert!(peak <= 10, "{peak} connections");
-    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    // With such a short timeout, a call may have to be repeated, and the outcome of a release may be unknown.
+    eventually("the hold is confirmed", SOON, async || guard.confirm().await.is_ok()).await;
+    drop(guard);
+    inspector.wait_until_clean(Duration::from_secs(5)).await;
 }
 
 #[tokio::test]

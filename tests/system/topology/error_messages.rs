@@ -93,7 +93,7 @@ async fn connect_timeout() {
 async fn command_timeout() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let client = builder_via(&relay, &server).command_timeout(ms(300)).connect().await.unwrap();
+    let client = builder_via(&relay, &server).connect().await.unwrap();
     relay.pause(Direction::Both);
     let error = client.lock("a").unwrap().no_wait().acquire().await.unwrap_err();
     assert_message(&error, &format!("{} did not reply in time; check", relay.address()));

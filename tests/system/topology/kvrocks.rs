@@ -12,6 +12,8 @@ use leasehold_testkit::{Admin, eventually, print_notice};
 use leasehold_tests::{Limited, acquire_free, ms, until_push_works, wait_for_waiters};
 use tokio::time::{sleep, timeout};
 
+use crate::support::{SEVERAL_RENEWALS, SHORT};
+
 const TIMEOUT: Duration = Duration::from_secs(30);
 const PASSWORD: &str = "s3cret";
 
@@ -102,8 +104,8 @@ async fn holds_are_renewed_and_their_loss_is_reported() {
     let client = server.client().await;
     let other = server.client().await;
     let _fixed = acquire_free(&client.lock("fixed").unwrap().fixed(ms(1_500)).unwrap()).await;
-    let renewed = acquire_free(&client.lock("renewed").unwrap().renewed(ms(2_000)).unwrap()).await;
-    sleep(ms(3_000)).await;
+    let renewed = acquire_free(&client.lock("renewed").unwrap().renewed(SHORT).unwrap()).await;
+    sleep(SEVERAL_RENEWALS).await;
     drop(acquire_free(&other.lock("fixed").unwrap()).await);
     assert!(renewed.is_held() && other.lock("renewed").unwrap().no_wait().acquire().await.is_busy());
     server.call(&["DEL", "renewed"]).await;

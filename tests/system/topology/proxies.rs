@@ -5,8 +5,10 @@ use std::time::Duration;
 use leasehold::{Ack, Client, ClientBuilder, ErrorKind, Guard, Outcome, Topology};
 use leasehold_testkit::{ACL_RULE, Proxy, Restriction, Server, VirtualCluster, eventually, scale_timeout};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{Limited, acquire_free, ms};
+use leasehold_tests::{Limited, acquire_free};
 use tokio::task::JoinSet;
+
+use crate::support::{SEVERAL_RENEWALS, SHORT};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -68,9 +70,9 @@ async fn assert_busy(client: &Client, names: impl IntoIterator<Item = String>) {
     }
 }
 
-/// Keeps 40 holds in different slots for two leases, and releases them concurrently.
-async fn assert_many_holds_are_kept(service: &Service, client: &Client, lease: Duration, guards: Vec<Guard>) {
-    tokio::time::sleep(lease * 2).await;
+/// Keeps 40 holds in different slots through several renewals, and releases them concurrently.
+async fn assert_many_holds_are_kept(service: &Service, client: &Client, guards: Vec<Guard>) {
+    tokio::time::sleep(SEVERAL_RENEWALS).await;
     assert!(guards.iter().all(|guard| guard.is_held()), "{guards:?}");
     assert_busy(client, names()).await;
     for outcome in guards.into_iter().map(Guard::release).collect::<JoinSet<_>>().join_all().await {
@@ -80,11 +82,10 @@ async fn assert_many_holds_are_kept(service: &Service, client: &Client, lease: D
 }
 
 async fn assert_concurrent_acquisitions_work(service: &Service) -> Client {
-    let lease = ms(1_500);
-    let client = service.client(lease).await;
+    let client = service.client(SHORT).await;
     let locks = names().map(|name| client.lock(&name).unwrap());
     let guards = locks.map(|lock| async move { acquire_free(&lock).await }).collect::<JoinSet<_>>();
-    assert_many_holds_are_kept(service, &client, lease, guards.join_all().await).await;
+    assert_many_holds_are_kept(service, &client, guards.join_all().await).await;
     client
 }
 
@@ -150,13 +151,12 @@ async fn concurrent_acquisitions_detect_a_proxy_that_enforces_slots() {
 #[tokio::test]
 async fn renewals_detect_a_proxy_that_enforces_slots() {
     let service = Service::standalone(&[Restriction::OneSlot]).await;
-    let lease = ms(1_500);
-    let client = service.client(lease).await;
+    let client = service.client(SHORT).await;
     let mut guards = Vec::new();
     for name in names() {
         guards.push(acquire_free(&client.lock(&name).unwrap()).await);
     }
-    assert_many_holds_are_kept(&service, &client, lease, guards).await;
+    assert_many_holds_are_kept(&service, &client, guards).await;
     assert!(service.proxy().rejections() > 0);
     assert_eq!(client.topology(), Topology::Proxy);
 }

@@ -5,19 +5,19 @@ use std::time::Duration;
 use leasehold::{Client, Guard, Outcome};
 use leasehold_testkit::{Server, ShardingProxy};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{Limited, acquire_free, ms};
+use leasehold_tests::{Limited, acquire_free};
 use tokio::task::JoinSet;
+
+use crate::support::{SEVERAL_RENEWALS, SHORT};
 
 /// Far longer than any step takes, and shorter than the default lease.
 const SOON: Duration = Duration::from_secs(20);
-
-const LEASE: Duration = ms(1_500);
 
 async fn cluster() -> ([Server; 2], ShardingProxy, [Client; 2]) {
     let shards = [Server::dedicated().await, Server::dedicated().await];
     let proxy = ShardingProxy::to(&shards);
     let connect =
-        async || Client::builder(proxy.url()).prefix(shards[0].prefix()).lease(LEASE).connect().await;
+        async || Client::builder(proxy.url()).prefix(shards[0].prefix()).lease(SHORT).connect().await;
     let clients = [connect().await.unwrap(), connect().await.unwrap()];
     (shards, proxy, clients)
 }
@@ -31,7 +31,7 @@ async fn acquire_forty_concurrently(client: &Client) -> Vec<Guard> {
 async fn concurrently_acquired_locks_are_exclusive_renewed_and_released() {
     let (shards, _proxy, [one, two]) = cluster().await;
     let guards = acquire_forty_concurrently(&one).await;
-    for pause in [Duration::ZERO, LEASE * 2] {
+    for pause in [Duration::ZERO, SEVERAL_RENEWALS] {
         tokio::time::sleep(pause).await;
         for n in 0..40 {
             let attempt = two.lock(&format!("job:{n}")).unwrap().no_wait().acquire().await;

@@ -246,7 +246,8 @@ async fn blocking_work_keeps_its_lock_until_it_returns() {
         let close = tokio::spawn(async move { client.close_within(HOUR).await });
 
         assert_eq!(held.as_async().lost().await, LostReason::Closed);
-        assert!(rival.max_wait(ms(200)).acquire().await.is_busy(), "call {index} has lost its lock");
+        sleep(ms(200)).await;
+        assert!(rival.no_wait().acquire().await.is_busy(), "call {index} has lost its lock");
         assert!(!close.is_finished());
         end_step.send(()).unwrap();
         close.await.unwrap();

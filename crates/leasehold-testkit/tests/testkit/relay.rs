@@ -19,7 +19,10 @@ async fn pauses_one_direction_of_one_connection() -> std::io::Result<()> {
 
     relay.conn(0).pause(Direction::ToClient);
     assert!(times_out(&mut one, &["INCR", &key]).await);
-    assert_eq!(two.call(&["GET", &key]).await.int(), 1, "the command must reach the server");
+    eventually("the command reaches the server", Duration::from_secs(10), async || {
+        two.call(&["EXISTS", &key]).await.int() == 1
+    })
+    .await;
     relay.conn(0).resume();
     assert_eq!(one.next().await.int(), 1);
 

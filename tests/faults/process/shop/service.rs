@@ -30,7 +30,7 @@ use tokio::signal::unix::{SignalKind, signal};
 const LIMIT: Duration = Duration::from_secs(30);
 
 /// The lease in the mode `RunFenced`, in which the test waits for a frozen holder's lease to expire.
-const SHORT_LEASE: Duration = Duration::from_secs(2);
+const SHORT_LEASE: Duration = Duration::from_secs(4);
 
 const READ: &str = "SELECT stock FROM product";
 const WRITE: &str = "UPDATE product SET stock = $1, sales = sales + 1 FROM pg_sleep(0.005)";

@@ -1,9 +1,15 @@
 //! The names of a client's connections in `CLIENT LIST`.
 
+use leasehold::ClientBuilder;
 use leasehold_testkit::{Admin, Server, eventually};
-use leasehold_tests::{acquire_free, client, client_builder, until_push_works};
+use leasehold_tests::{acquire_free, client_builder, until_push_works};
 
 use super::support::{SOON, acquire_eventually};
+
+/// `connect` waits for the second connection for only one command timeout.
+fn patient_builder(server: &Server) -> ClientBuilder {
+    client_builder(server).command_timeout(SOON)
+}
 
 /// Returns the sorted names of all named connections.
 async fn names(admin: &mut Admin) -> Vec<String> {
@@ -22,7 +28,7 @@ async fn names(admin: &mut Admin) -> Vec<String> {
 async fn all_connections_are_named_in_client_list() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let client = client_builder(&server).label("web-3").connect().await.unwrap();
+    let client = patient_builder(&server).label("web-3").connect().await.unwrap();
     assert_eq!(names(&mut admin).await, ["leasehold-web-3"; 2]);
     until_push_works(&client).await;
     assert_eq!(names(&mut admin).await, ["leasehold-web-3"; 3]);
@@ -34,7 +40,7 @@ async fn all_connections_are_named_in_client_list() {
 async fn invalid_characters_in_a_label_are_replaced() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let _spaced = client_builder(&server).label("night job é").connect().await.unwrap();
+    let _spaced = patient_builder(&server).label("night job é").connect().await.unwrap();
     assert_eq!(names(&mut admin).await, ["leasehold-night-job--"; 2]);
 }
 
@@ -42,7 +48,10 @@ async fn invalid_characters_in_a_label_are_replaced() {
 async fn unlabelled_clients_have_distinct_names() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let clients = [client(&server).await, client(&server).await];
+    let clients = [
+        patient_builder(&server).connect().await.unwrap(),
+        patient_builder(&server).connect().await.unwrap(),
+    ];
     let mut names = names(&mut admin).await;
     names.dedup();
     assert!(names.iter().all(|name| name.starts_with("leasehold-")), "{names:?}");

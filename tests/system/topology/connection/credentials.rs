@@ -14,6 +14,7 @@ use leasehold_tests::{acquire_free, client_builder, ms};
 use tokio::time::timeout;
 
 use super::support::{SOON, acquire_eventually, disconnect_user, set_user};
+use crate::support::SHORT;
 use crate::topology::quorum::support::{builder as quorum_builder, servers};
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -69,7 +70,8 @@ impl Vault {
     }
 
     async fn connect(&self, server: &Server) -> Client {
-        self.provide_for(client_builder(server)).connect().await.unwrap()
+        // A timeout would make the client replace a connection.
+        self.provide_for(client_builder(server)).command_timeout(SOON).connect().await.unwrap()
     }
 }
 
@@ -161,14 +163,14 @@ async fn open_connections_keep_renewing_whatever_the_provider_does() {
     let check = async |answer: Answer| {
         let server = Server::dedicated().await;
         let vault = Vault::new(Answer::Return(rotate(&server, "right").await.expires_in(ms(2_000))));
-        let client = vault.provide_for(client_builder(&server)).lease(ms(2_000)).connect().await.unwrap();
+        let client = vault.provide_for(client_builder(&server)).lease(SHORT).connect().await.unwrap();
         let guard = acquire_free(&client.lock("a").unwrap()).await;
         let calls = vault.calls();
         vault.set(answer);
         eventually("the provider is called again", SOON, async || vault.calls() > calls).await;
         let mut admin = server.admin().await;
         let before = stats(&mut admin).await.scripts();
-        eventually("a whole lease is renewed", SOON, async || {
+        eventually("a whole lease is renewed", SHORT + SOON, async || {
             stats(&mut admin).await.scripts() >= before + 4
         })
         .await;

@@ -73,7 +73,7 @@ async fn debug_output_and_errors_omit_the_password() {
     let relay = Relay::to(&server);
     let url = relay.url();
     assert!(url.contains("hunter2"), "the URL must contain the password for this test to be meaningful");
-    let builder = Client::builder(&url).prefix(server.prefix()).command_timeout(ms(100));
+    let builder = Client::builder(&url).prefix(server.prefix());
     assert_no_secret(&format!("{builder:?}"));
     let client = builder.connect().await.unwrap();
     let lock = client.lock("a").unwrap();
@@ -86,6 +86,8 @@ async fn debug_output_and_errors_omit_the_password() {
     ));
     assert_no_secret(client.address());
 
+    let impatient = Client::builder(&url).prefix(server.prefix()).command_timeout(ms(100));
+    let lock = impatient.connect().await.unwrap().lock("a").unwrap();
     relay.pause(leasehold_testkit::Direction::Both);
     let late = lock.no_wait().acquire().await.unwrap_err();
     assert_no_secret(&format!("{late} {late:?}"));
@@ -207,7 +209,12 @@ async fn fred_client_supplies_only_its_configuration() {
     let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     let fred = FredBuilder::from_config(Config::from_url(&relay.url()).unwrap()).build().unwrap();
-    let client = Client::builder_from_fred(&fred).prefix(server.prefix()).connect().await.unwrap();
+    let client = Client::builder_from_fred(&fred)
+        .prefix(server.prefix())
+        .command_timeout(SOON)
+        .connect()
+        .await
+        .unwrap();
     until_push_works(&client).await;
     assert_hand_over_works(&client).await;
     assert_eq!(client.address(), relay.address());

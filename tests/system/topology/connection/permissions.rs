@@ -9,6 +9,7 @@ use leasehold_tests::{
 };
 
 use super::support::SOON;
+use crate::support::SHORT;
 
 /// Creates a user with an ACL rule and returns a URL that logs in as that user.
 async fn create_user(server: &Server, admin: &mut Admin, name: &str, rule: &str) -> String {
@@ -29,15 +30,17 @@ async fn run_every_operation(url: &str, prefix: &str, admin: &mut Admin) -> Resu
     let one = Client::builder(url).prefix(prefix).label("one").connect().await?;
     let two = Client::builder(url).prefix(prefix).label("two").connect().await?;
     let name = format!("life-{}", url.len());
-    let lock = one.lock(&name)?.renewed(ms(1_200))?;
-    let rival = two.lock(&name)?.renewed(ms(1_200))?;
+    // Without `PUBLISH`, each hand-over takes as long as this lease.
+    let lock = one.lock(&name)?.renewed(ms(3_000))?;
+    // Its grants last for 2 s.
+    let rival = two.lock(&name)?.renewed(ms(12_000))?;
     let guard = match busy_as_none(lock.no_wait().acquire().await)? {
         Some(guard) => guard,
         None => lock.acquire().await?,
     };
     assert!(busy_as_none(rival.no_wait().acquire().await)?.is_none());
     assert!(lock.inspect().await?.held().is_some());
-    guard.extend_to(ms(1_500)).await?;
+    guard.extend_to(ms(3_500)).await?;
     let waiter = spawn_waiter(&lock, &rival).await;
     assert_eq!(guard.release().await?, Outcome::Released);
     let next = join_waiter(waiter).await?;
@@ -202,7 +205,7 @@ async fn release_fails_after_a_permission_is_revoked() {
     let mut admin = server.admin().await;
     let url = create_user(&server, &mut admin, "revoked", ACL_RULE).await;
     let client = Client::builder(&url).prefix(server.prefix()).connect().await.unwrap();
-    let lock = client.lock("a").unwrap().renewed(ms(1_500)).unwrap();
+    let lock = client.lock("a").unwrap().renewed(SHORT).unwrap();
     let guard = acquire_free(&lock).await;
     let states = guard.states();
     assert_eq!(admin.call(&["ACL", "SETUSER", "revoked", "-evalsha"]).await.error(), None);

@@ -3,17 +3,19 @@
 use leasehold::{ErrorKind, Outcome};
 use leasehold_testkit::{Server, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, ms};
+use leasehold_tests::{acquire_free, client, client_builder, ms};
 
 use super::support::{SOON, acquire_eventually, disconnect_user, set_user};
+use crate::support::LONG;
 use crate::support::workload::Workload;
 
 #[tokio::test]
 async fn flushed_scripts_are_reloaded_only_when_needed() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let client = client(&server).await;
-    let lock = client.lock("a").unwrap();
+    // Neither a renewal nor a retry may add to the counts.
+    let builder = client_builder(&server).without_push().lease(LONG).command_timeout(SOON);
+    let lock = builder.connect().await.unwrap().lock("a").unwrap();
     for _ in 0..20 {
         admin.call(&["SCRIPT", "FLUSH"]).await;
         let guard = acquire_free(&lock).await;
