@@ -12,7 +12,7 @@ use crate::backend::api::{AcquireReply, BackendError, Grant, Reply};
 use crate::base::{Keys, Moment, OwnerId};
 use crate::engine::context::Context;
 use crate::engine::state::waitlist::{Conditions, Effects, Purpose, Request, Waitlist};
-use crate::engine::state::{ReleaseJob, Table};
+use crate::engine::state::{ReleaseJob, Sighting, Table};
 use crate::lease::GrantSource;
 use crate::types::Remaining;
 
@@ -150,6 +150,19 @@ fn orphaned_lock(table: &Table, grant: &Grant, source: GrantSource) -> Option<Ke
     let is_outdated = matches!((source, table.waitlist.locks().get(&keys)),
         (GrantSource::Reply { sent }, Some(lock)) if lock.released_since(sent));
     (!is_outdated).then_some(keys)
+}
+
+/// Handles the reply to a withdrawal that was sent at `sent`. Stores what has blocked the waiter, so that its call can
+/// report the lock as busy. The reply's grants are handled next, and then [`end_withdrawal`] wakes the caller.
+pub(crate) fn handle_withdrawal_reply<T>(context: &Context, owner: OwnerId, reply: &Reply<T>, sent: Moment) {
+    let blocker = reply.blocker.as_deref().map(|busy| Sighting { busy: busy.clone(), at: sent });
+    context.table().waitlist.on_blocker(owner, blocker);
+}
+
+/// Wakes the caller that waits for a withdrawal. The cleanup task calls this when it drops the job, so it also runs if
+/// the request has failed or was never sent.
+pub(crate) fn end_withdrawal(context: &Context, owner: OwnerId, has_left_queue: bool) {
+    transition(context, |waitlist| waitlist.on_withdrawn(owner.count, has_left_queue));
 }
 
 /// Rechecks a lock that has been released, but can be handed over only after `delay`.

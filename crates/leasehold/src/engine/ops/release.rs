@@ -10,7 +10,7 @@ use crate::base::{Class, HoldState, Keys, Kind, LostReason, Moment, Outcome, Own
 use crate::engine::context::Context;
 use crate::engine::events::{loss, waitlist, work};
 use crate::engine::state::{
-    HoldEnding, IfAbandoned, Record, ReleaseJob, ReleaseKind, Sighting, Unserved, UnservedCall, Weight,
+    HoldEnding, IfAbandoned, Record, ReleaseJob, ReleaseKind, Unserved, UnservedCall, Weight,
 };
 use crate::types::{Error, Phase};
 
@@ -138,9 +138,7 @@ fn apply_reply(
         }
     }
     if job.is_withdrawal() {
-        // Stores what blocked the waiter when it withdrew, so that its call can report the lock as busy.
-        let blocker = reply.blocker.as_deref().map(|busy| Sighting { busy: busy.clone(), at: sent });
-        context.table().waitlist.on_blocker(owner, blocker);
+        waitlist::handle_withdrawal_reply(context, owner, &reply, sent);
     }
     // Delivers the grants that the reply reports for this client's waiters.
     waitlist::handle_reply_grants(context, keys, &reply, sent);

@@ -139,10 +139,7 @@ impl<'a> ActiveJob<'a> {
 impl Drop for ActiveJob<'_> {
     fn drop(&mut self) {
         if self.job.is_withdrawal() {
-            // Wakes the caller that waits for the withdrawal.
-            waitlist::transition(self.context, |waitlist| {
-                waitlist.on_withdrawn(self.job.owner.count, self.left_queue)
-            });
+            waitlist::end_withdrawal(self.context, self.job.owner, self.left_queue);
         } else {
             // Removes the entry that made the client ignore messages about this owner during its release.
             self.context.table().end_release(self.job.owner.count);

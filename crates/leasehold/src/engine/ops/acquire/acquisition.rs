@@ -312,6 +312,12 @@ impl<'a> Acquisition<'a> {
         result.ok_or_else(|| self.closed_error())
     }
 
+    /// Fails if closing the client has removed the owner.
+    pub(crate) fn ensure_not_closed(&self) -> Result<(), Error> {
+        let is_pending = self.context.table().waitlist.get(self.owner.count).is_some();
+        if is_pending { Ok(()) } else { Err(self.closed_error()) }
+    }
+
     /// Records a request that joins no queue as in flight, so that a dropped call releases the owner. Returns the time
     /// from which its lease counts.
     pub(crate) fn begin_other_request(&self) -> Result<Moment, Error> {

@@ -224,7 +224,7 @@ fn refuse(acquisition: &Acquisition<'_>, crowd: &Crowd, busy: Busy) -> Result<Er
     let busy = Busy { queue_full: true, place: None, ..busy };
     let sighting = Sighting { busy, at: acquisition.context.now() };
     acquisition.context.table().waitlist.on_blocker(acquisition.owner, Some(sighting));
-    acquisition.read(|_| ())?;
+    acquisition.ensure_not_closed()?;
     let weight = crowd.state().weight();
     Ok(acquisition.queue_full_error(weight))
 }

@@ -3,6 +3,8 @@
 //! 1. [`join_queue`] acquires the lock or joins its queue. Calls join in the order in which their requests arrive.
 //! 2. [`next_turn`] sleeps until `events/waitlist` has given the owner a result, such as a grant.
 //! 3. At the time limit, [`withdraw_at_limit`] asks the cleanup task to leave the queue, and the call sleeps again.
+//!    [`waitlist::handle_withdrawal_reply`] stores the holder that the reply shows, and [`waitlist::end_withdrawal`] wakes
+//!    the call.
 //! 4. [`accept_win`] starts the hold, or [`recover`] prepares another request.
 //!
 //! If the future is dropped at any step, its [`Acquisition`] cleans up. A call for a hot lock skips the steps 1 to 3,
@@ -385,6 +387,5 @@ async fn back_off_or_fail(
     }
     acquisition.limit.run(acquisition.context.back_off(*retry)).await;
     *retry += 1;
-    // This fails if the client was closed during the sleep.
-    acquisition.read(|_| ())
+    acquisition.ensure_not_closed()
 }

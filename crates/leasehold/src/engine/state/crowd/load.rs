@@ -4,6 +4,8 @@
 //! queues. Crowds remove both signs, so the client then relies on an *estimate*, which assumes that every waiter in the
 //! queue is the delegate of a client like itself. That is too high beside patient waiters or smaller clients, and could
 //! keep a crowd alive forever. The estimate therefore counts only for a limited time after a proof.
+//!
+//! A *rush* is one period of heavy load. It begins with a proof that follows no other within [`SHORT_TRUST`].
 
 use std::time::Duration;
 
