@@ -34,6 +34,7 @@ const RELEASES: &[(&str, &str, &[&str])] = &[
     ("0.6.0", "e0dc29b8d8b727c59436a254c78b6d8224b2f3f9", released::v0_6_0::FEATURES),
     ("0.7.0", "7e8ce710602ab143f9a79e3ca132c27b93052f36", released::v0_7_0::FEATURES),
     ("0.8.0", "68a7e05cec2c42c00195597385b7b5713c204121", released::v0_8_0::FEATURES),
+    ("0.9.0", "73f07a2121b73f65e6401093b29e8cd676b46860", released::v0_9_0::FEATURES),
 ];
 
 #[test]
