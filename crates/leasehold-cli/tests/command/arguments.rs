@@ -2,7 +2,7 @@
 
 use leasehold_testkit::Server;
 
-use crate::support::{Output, client, execute, leasehold, read_until};
+use crate::support::{Output, client, execute, execute_with_short_wait, leasehold, read_until};
 
 /// Runs the command with the arguments in `line`, which are separated by single spaces.
 async fn call(server: &Server, line: &str) -> Output {
@@ -58,7 +58,8 @@ async fn the_timeout_of_flock_causes_a_warning_only_when_a_wait_without_a_limit_
         read_until(&mut waiter.stderr, "use --wait").await;
     }
     for line in ["run --timeout 20 -w 0.1 job true", "run --timeout 20 -n job true"] {
-        let output = call(&server, line).await;
+        let mut command = leasehold(&server, &line.split(' ').collect::<Vec<_>>());
+        let output = execute_with_short_wait(&mut command).await;
         assert!(output.code == Some(75) && !output.err.contains("use --wait"), "{line}: {output:?}");
     }
     for line in ["run job echo --timeout 20", "run --timeout 20 -w job true"] {

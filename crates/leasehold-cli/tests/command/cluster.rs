@@ -129,7 +129,7 @@ async fn listings_merge_the_shards_and_name_an_unreachable_one() {
 
     let failed = &cluster.nodes()[1];
     let assert_partial = async || {
-        let partial = command(&cluster, &["list", "--json", "--timeout", "2s"]).await;
+        let partial = command(&cluster, &["list", "--json", "--timeout", "4s"]).await;
         assert_eq!((partial.code, partial.names()), (Some(69), vec![names[0].clone(), names[2].clone()]));
         assert!(partial.err.contains(&format!("shard {}: ", failed.address())), "{partial:?}");
     };

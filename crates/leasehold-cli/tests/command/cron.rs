@@ -9,7 +9,7 @@ use tokio::process::{Child, Command};
 
 use crate::calendar::Calendar;
 use crate::support::{
-    TIMEOUT, children, client, execute, job_processes, leasehold, pid, read_until, send, temp_dir,
+    TIMEOUT, children, client, execute, job_processes, leasehold, pid, read_until, send, temp_dir, through,
     wait_for_exit,
 };
 
@@ -162,9 +162,9 @@ async fn a_run_that_an_outage_ended_is_recorded_when_the_server_returns_empty() 
     let server = Server::dedicated().await;
     let lock = client(&server).await.lock("report").unwrap();
     let relay = Relay::to(&server);
-    let options = ["--ttl=2s", "-k=100ms", "--timeout=300ms", "--shutdown-grace=0s"];
+    let options = ["--ttl=5s", "-k=100ms", "--shutdown-grace=0s"];
     let mut command = every_second(&server, &options, "echo started; exec sleep 600");
-    let mut cron = command.env("REDIS_URL", relay.url()).spawn().unwrap();
+    let mut cron = through(&relay, &mut command).spawn().unwrap();
     read_until(&mut cron.stdout, "started\n").await;
     relay.refuse();
     relay.cut();
@@ -181,7 +181,7 @@ async fn an_outage_is_reported_and_outlasted_but_a_wrong_password_is_fatal() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     relay.refuse();
-    let mut cron = every_second(&server, &["-q"], "echo ran").env("REDIS_URL", relay.url()).spawn().unwrap();
+    let mut cron = through(&relay, &mut every_second(&server, &["-q"], "echo ran")).spawn().unwrap();
     read_until(&mut cron.stderr, "the schedule is interrupted").await;
     relay.accept();
     read_until(&mut cron.stdout, "ran\n").await;

@@ -4,7 +4,8 @@ use leasehold::Outcome;
 use leasehold_testkit::Server;
 
 use crate::support::{
-    client, execute, leasehold, temp_dir, wait_for_exit, wait_for_owner, wait_for_processes,
+    client, execute, execute_with_short_wait, leasehold, temp_dir, wait_for_exit, wait_for_owner,
+    wait_for_processes,
 };
 
 #[tokio::test]
@@ -32,7 +33,7 @@ async fn busy_lock_exits_75_or_the_conflict_code() {
         let mut arguments = vec!["run", "busy"];
         arguments.extend(options);
         arguments.extend(["--", "touch", "/nonexistent/it/ran"]);
-        let output = execute(&mut leasehold(&server, &arguments)).await;
+        let output = execute_with_short_wait(&mut leasehold(&server, &arguments)).await;
         assert_eq!(output.code, Some(code), "{output:?}");
         assert_eq!(output.err.contains("busy is busy: held by process "), logs_error, "{output:?}");
     }

@@ -11,7 +11,7 @@ use tokio::process::Command;
 
 use crate::support::{
     TIMEOUT, children, client, execute, job_processes, leasehold, pid, send, start_stubborn_job, temp_dir,
-    wait_for_exit, wait_for_owner, wait_for_processes,
+    through, wait_for_exit, wait_for_owner, wait_for_processes,
 };
 
 /// The job is killed 1.2 s (a tenth plus a fiftieth of this lease) before expiry, which is more than the
@@ -37,7 +37,7 @@ async fn check(fault: Fault, options: &[&str]) {
     if fault == Fault::FrozenAndJumpingClocks {
         command.env("LD_PRELOAD", build_clocks().await);
     }
-    let (run, owner) = start_stubborn_job(command.args(options).env("REDIS_URL", relay.url())).await;
+    let (run, owner) = start_stubborn_job(through(&relay, command.args(options))).await;
     match fault {
         Fault::UnreachableServer => relay.pause(Direction::Both),
         Fault::StoppedSupervisor => send(pid(&run), Signal::STOP),

@@ -116,7 +116,8 @@ async fn worker_that_outlasts_the_linger_time_gets_no_second_term() {
     let server = Server::start().await;
     let dir = temp_dir("drain-never");
     std::fs::write(dir.join("worker"), WORKER).unwrap();
-    let mut command = leasehold(&server, &["run", "a", "--linger", "500ms", "-c", "sh worker; true"]);
+    let mut command =
+        leasehold(&server, &["run", "a", "--linger", "500ms", "-k", "3s", "-c", "sh worker; true"]);
     let mut run = command.current_dir(&dir).spawn().unwrap();
     read_until(&mut run.stdout, "ready\n").await;
     send(pid(&run), Signal::TERM);

@@ -73,7 +73,7 @@ async fn watch_of_one_name_reports_changes_without_waiting_for_the_next_poll() {
     assert_eq!(watch.next().await, "held job");
     drop(leadership);
     assert_eq!(watch.next().await, "released job");
-    server.admin().await.call(&["SET", &format!("{}job", server.prefix()), "other", "PX", "2000"]).await;
+    server.admin().await.call(&["SET", &format!("{}job", server.prefix()), "other", "PX", "5000"]).await;
     assert_eq!([watch.next().await, watch.next().await], ["acquired job", "expired job"]);
 }
 

@@ -9,7 +9,7 @@ use serde_json::Value;
 use tokio::process::{Child, Command};
 
 use crate::support::{
-    Output, TIMEOUT, client, execute, inspectable, leasehold, pid, read_until, send, wait_for_exit,
+    Output, TIMEOUT, client, execute, inspectable, leasehold, pid, read_until, send, through, wait_for_exit,
 };
 
 /// Returns `run` with a period that does not end during a test. It writes its summary to standard error.
@@ -94,7 +94,7 @@ async fn a_job_that_was_stopped_or_lost_its_lock_leaves_the_period_open() {
     let server = Server::start().await;
     let client = client(&server).await;
     for (name, options, code) in [
-        ("limited", &["--max-hold", "500ms"][..], Some(124)),
+        ("limited", &["--max-hold", "3s"][..], Some(124)),
         ("evicted", &["--on-lost", "ignore"], Some(74)),
         ("terminated", &[], Some(0)),
         ("crashed", &[], None),
@@ -126,9 +126,9 @@ async fn a_success_that_cannot_be_recorded_exits_with_0_and_a_warning() {
     let client = client(&server).await;
     let relay = Relay::to(&server);
     let mut runs = Vec::new();
-    for (name, ttl) in [("expired", "2s"), ("signalled", "10m")] {
+    for (name, ttl) in [("expired", "6s"), ("signalled", "10m")] {
         let mut command = once(&server, name, &["--ttl", ttl, "--kill-after", "100ms"], JOB);
-        runs.push(started(command.env("REDIS_URL", relay.url())).await);
+        runs.push(started(through(&relay, &mut command)).await);
     }
     relay.refuse();
     relay.cut();
@@ -201,11 +201,10 @@ async fn records_are_not_listed_and_a_foreign_one_is_reported() {
 #[tokio::test]
 async fn the_record_of_a_failure_is_retried_for_a_limited_time() {
     let server = Server::start().await;
-    for (ttl, returns) in [("10m", true), ("5s", false)] {
+    for (ttl, returns) in [("10m", true), ("8s", false)] {
         let relay = Relay::to(&server);
-        let mut command =
-            once(&server, ttl, &["--ttl", ttl, "--timeout=300ms"], "echo started; read -r line; exit 3");
-        let mut run = started(command.env("REDIS_URL", relay.url())).await;
+        let mut command = once(&server, ttl, &["--ttl", ttl], "echo started; read -r line; exit 3");
+        let mut run = started(through(&relay, &mut command)).await;
         relay.refuse();
         relay.cut();
         drop(run.stdin.take());

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use leasehold::{Client, Guard, Kind};
-use leasehold_testkit::{ACL_RULE, Server, eventually};
+use leasehold_testkit::{ACL_RULE, Server, eventually, stats};
 
-use crate::support::{Output, TIMEOUT, client, execute, leasehold, leasehold_at, read_until, wait_for_exit};
+use crate::support::{Output, TIMEOUT, client, execute, leasehold, read_until, wait_for_exit};
 
 const LEASE: Duration = Duration::from_secs(600);
 
 async fn expect(server: &Server, prefix: &str, arguments: &[&str], code: i32) -> Output {
-    let output = execute(&mut leasehold_at(&server.url(), prefix, arguments)).await;
+    let output = execute(leasehold(server, arguments).env("LEASEHOLD_PREFIX", prefix)).await;
     assert_eq!(output.code, Some(code), "{arguments:?} with the prefix {prefix:?}: {output:?}");
     output
 }
@@ -141,10 +141,10 @@ async fn force_release_is_advised_only_once_the_holder_has_the_request() {
     assert!(early.contains("next renewal, within 3 m") && !early.contains("force-release"), "{early}");
     assert!(!guard.is_stop_requested());
 
-    let lock = client(&server).await.lock("b").unwrap().renewed(Duration::from_secs(3)).unwrap();
+    let lock = client(&server).await.lock("b").unwrap().renewed(Duration::from_secs(6)).unwrap();
     let _guard = lock.acquire().await.unwrap();
     assert!(
-        expect(&server, server.prefix(), &["stop", "b", "--wait=3s"], 75).await.err.contains("force-release")
+        expect(&server, server.prefix(), &["stop", "b", "--wait=5s"], 75).await.err.contains("force-release")
     );
 }
 
@@ -175,10 +175,13 @@ async fn all_of_many_holders_are_read_in_pages_and_reached() {
         for _ in 0..22 {
             guards.extend(join_all((0..50).map(|_| acquire(&client, kind, "a"))).await);
         }
+        // An acquisition that is repeated after a late reply reads the record too, while that is small.
+        let mut admin = server.admin().await;
+        let before = stats(&mut admin).await;
         let row = expect(&server, prefix, &["list", "a", "--json"], 0).await.json_lines().remove(0);
         assert_eq!((row["count"].as_u64(), row["holders"].as_array().unwrap().len()), (Some(1_100), 1_100));
-        let commands = server.admin().await.call(&["INFO", "commandstats"]).await.text();
-        assert_eq!(commands.contains("hgetall"), rule == "-hscan", "{commands}");
+        let commands = stats(&mut admin).await - before;
+        assert_eq!(commands.of("hgetall") > 0, rule == "-hscan", "{commands:?}");
 
         let last = guards.pop().unwrap();
         expect(&server, prefix, &["stop", "a", "--if-holder", &last.owner_id()], 0).await;

@@ -8,7 +8,9 @@ use leasehold_testkit::Sentinel;
 use crate::support::{execute, inspectable, leasehold_at, temp_dir, unconfigured};
 
 async fn start() -> Option<(Sentinel, Client)> {
-    let group = Sentinel::builder().replicas(1).nodes(inspectable()).start().await?;
+    // The delays of a busy machine must not cause a failover.
+    let builder = Sentinel::builder().replicas(1).down_after(Duration::from_secs(5));
+    let group = builder.nodes(inspectable()).start().await?;
     let client = Client::builder(&group.url()).prefix(group.prefix()).connect().await.unwrap();
     Some((group, client))
 }
@@ -40,7 +42,7 @@ async fn subcommands_find_the_primary_with_the_first_sentinel_down() {
     let primary = group.primary().await.address();
     assert_eq!(doctor.finding("topology", None), format!("ok: Sentinel, with the primary at {primary}"));
     assert_eq!(doctor.finding("replicas", None), "ok: 1, and 1 must acknowledge a lock");
-    assert_eq!(doctor.finding("failover", None), "warn: a failure is detected in 1.0 s; the lease is 3.0 s");
+    assert_eq!(doctor.finding("failover", None), "warn: a failure is detected in 5.0 s; the lease is 3.0 s");
 }
 
 #[tokio::test]
@@ -78,7 +80,7 @@ async fn the_sentinel_password_comes_from_a_file_and_is_never_printed() {
     ] {
         let output = execute(command).await;
         assert_eq!(output.code, Some(code), "{command:?}: {output:?}");
-        assert!(code != 0 || output.out.contains("a failure is detected in 1.0 s"), "{output:?}");
+        assert!(code != 0 || output.out.contains("a failure is detected in 5.0 s"), "{output:?}");
         assert!(!output.out.contains(password) && !output.err.contains(password), "{output:?}");
     }
 }

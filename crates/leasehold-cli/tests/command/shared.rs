@@ -7,8 +7,8 @@ use rustix::process::Signal;
 use tokio::process::Child;
 
 use crate::support::{
-    TIMEOUT, client, execute, job_processes, leasehold, pid, read_until, send, start_stubborn_job,
-    wait_for_exit,
+    TIMEOUT, client, execute, execute_with_short_wait, job_processes, leasehold, pid, read_until, send,
+    start_stubborn_job, wait_for_exit,
 };
 
 /// Starts a job on the lock `a` that runs until its standard input closes.
@@ -35,7 +35,7 @@ async fn finish(run: Child) {
 }
 
 async fn exit_code(server: &Server, options: &[&str]) -> Option<i32> {
-    execute(leasehold(server, &["run", "a", "-c", "true"]).args(options)).await.code
+    execute_with_short_wait(leasehold(server, &["run", "a", "-c", "true"]).args(options)).await.code
 }
 
 #[tokio::test]

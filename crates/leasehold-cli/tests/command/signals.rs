@@ -205,8 +205,8 @@ async fn closing_the_terminal_terminates_the_job() {
 #[tokio::test]
 async fn stream_of_signals_does_not_delay_renewal_reports() {
     let server = Server::start().await;
-    let job = "trap '' USR1; echo started; sleep 5; exit 5";
-    let mut run = leasehold(&server, &["run", "a", "--ttl", "4s", "-k", "100ms", "-c", job]).spawn().unwrap();
+    let job = "trap '' USR1; echo started; sleep 7; exit 5";
+    let mut run = leasehold(&server, &["run", "a", "--ttl", "6s", "-k", "100ms", "-c", job]).spawn().unwrap();
     read_until(&mut run.stdout, "started").await;
     eventually("the job ends", TIMEOUT, async || {
         send(pid(&run), Signal::USR1);
@@ -252,8 +252,8 @@ async fn lost_lock_terminates_the_job_when_stderr_is_blocked() {
 async fn release_is_retried_while_the_server_is_unresponsive() {
     let server = Server::dedicated().await;
     let lock = client(&server).await.lock("away").unwrap();
-    let mut run =
-        leasehold(&server, &["run", "away", "--ttl", "1h", "cat"]).stdin(Stdio::piped()).spawn().unwrap();
+    let mut command = leasehold(&server, &["run", "away", "--ttl", "1h", "cat"]);
+    let mut run = command.env_remove("LEASEHOLD_TIMEOUT").stdin(Stdio::piped()).spawn().unwrap();
     wait_for_processes(&wait_for_owner(&lock).await, 1).await;
     server.pause().await;
     drop(run.stdin.take());

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold_testkit::{Direction, Relay, Server};
 
-use crate::support::{execute, leasehold, read_until, wait_for_exit};
+use crate::support::{execute, leasehold, leasehold_at, read_until, wait_for_exit};
 
 #[tokio::test]
 async fn wait_covers_a_server_that_starts_later() {
@@ -32,7 +32,7 @@ async fn a_distant_server_works_with_defaults_and_connecting_does_not_use_up_the
     // `list` needs `SCAN`, which the library's user may not run.
     let url = format!("{}/3", server.admin_url().replace(server.address(), &relay.address()));
     let check = async |arguments: &[&str]| {
-        let outcome = execute(leasehold(&server, arguments).env("REDIS_URL", &url)).await;
+        let outcome = execute(&mut leasehold_at(&url, server.prefix(), arguments)).await;
         assert_eq!(outcome.code, Some(0), "{outcome:?}");
     };
     tokio::join!(check(&["run", "a", "--wait=2s", "--", "true"]), check(&["list"]));

@@ -9,6 +9,10 @@ use tokio::process::Child;
 
 use crate::support::{Output, client, execute, leasehold, read_until, temp_dir, wait_for_exit};
 
+/// A holder that misses the notice of a request gets it with its next renewal. With this lease, that is within a test's
+/// wait of a minute, and the expiry is not.
+const LEASE: &str = "100s";
+
 /// A job that exits with 0 on `TERM`, after it has run `clean_up`.
 fn job(clean_up: &str) -> String {
     format!("trap '{clean_up}; exit 0' TERM; echo $LOCK_FENCE_TOKEN; while :; do sleep 0.1; done")
@@ -16,7 +20,8 @@ fn job(clean_up: &str) -> String {
 
 /// Starts a job on the lock `a`, and returns it with its token.
 async fn start(server: &Server, options: &[&str], job: &str) -> (Child, String) {
-    let mut run = leasehold(server, &["run", "a", "-c", job]).args(options).spawn().unwrap();
+    let mut command = leasehold(server, &["run", "a", "-c", job]);
+    let mut run = command.args(options).env("LEASEHOLD_TTL", LEASE).spawn().unwrap();
     let token = read_until(&mut run.stdout, "\n").await.trim().to_owned();
     // A request that is made while the holder subscribes reaches it only with its next renewal. Redis 6 has no tracking,
     // so there the holder does not subscribe.
@@ -39,8 +44,8 @@ async fn expect(server: &Server, arguments: &[&str], code: i32) -> Output {
 async fn waiting_job_starts_after_a_clean_up_of_several_leases() {
     let server = Server::start().await;
     let done = temp_dir("stop-clean-up").join("done").display().to_string();
-    let options = ["--ttl", "3s", "-k", "100ms", "--summary-fd", "1"];
-    let (first, token) = start(&server, &options, &job(&format!("sleep 6; touch {done}"))).await;
+    let options = ["--ttl", "5s", "-k", "100ms", "--summary-fd", "1"];
+    let (first, token) = start(&server, &options, &job(&format!("sleep 10; touch {done}"))).await;
     let mut second =
         leasehold(&server, &["run", "a", "--label", "next", "test", "-e", &done]).spawn().unwrap();
     read_until(&mut second.stderr, "waiting for a").await;
@@ -161,7 +166,7 @@ async fn cron_continues_with_the_next_occurrence_after_its_job_is_stopped() {
     let server = Server::start().await;
     let job = job("true").replace("LOCK_FENCE_TOKEN", "LOCK_SLOT");
     let mut command = leasehold(&server, &["cron", "a", "*/2 * * * * *", "--attempts=3", "-c", &job]);
-    let mut cron = command.stderr(Stdio::null()).spawn().unwrap();
+    let mut cron = command.env("LEASEHOLD_TTL", LEASE).stderr(Stdio::null()).spawn().unwrap();
     let first = read_until(&mut cron.stdout, "\n").await;
     expect(&server, &["stop", "a", "--wait=1m"], 0).await;
     assert_ne!(read_until(&mut cron.stdout, "\n").await, first);

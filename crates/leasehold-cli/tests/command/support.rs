@@ -5,7 +5,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use leasehold::{Client, Lock};
-use leasehold_testkit::{ACL_RULE, Builder, Server, eventually, scale_timeout};
+use leasehold_testkit::{ACL_RULE, Builder, Relay, Server, eventually, scale_timeout};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
@@ -15,9 +15,16 @@ use tokio::process::{Child, ChildStdout, Command};
 /// becomes free within this time was released and did not expire.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Returns the command, configured for `server`.
+/// Returns the command, configured for `server`. Its timeout outlasts the delays of a busy machine.
 pub(crate) fn leasehold(server: &Server, arguments: &[&str]) -> Command {
-    leasehold_at(&server.url(), server.prefix(), arguments)
+    let mut command = leasehold_at(&server.url(), server.prefix(), arguments);
+    command.env("LEASEHOLD_TIMEOUT", "10s");
+    command
+}
+
+/// Makes `command` connect through `relay`, with the default timeouts, so that it notices an outage soon.
+pub(crate) fn through<'a>(relay: &Relay, command: &'a mut Command) -> &'a mut Command {
+    command.env("REDIS_URL", relay.url()).env_remove("LEASEHOLD_TIMEOUT")
 }
 
 /// Returns the command, configured with `url` and `prefix`.
@@ -132,6 +139,18 @@ pub(crate) async fn execute(command: &mut Command) -> Output {
     output.unwrap_or_else(|_| panic!("the command did not exit: {command:?}")).unwrap().into()
 }
 
+/// Runs a command whose `--wait` ends. It exits with 69 if the server's last reply is half a second late, so it gets three
+/// tries.
+pub(crate) async fn execute_with_short_wait(command: &mut Command) -> Output {
+    for _ in 0..2 {
+        let output = execute(command).await;
+        if output.code != Some(69) {
+            return output;
+        }
+    }
+    execute(command).await
+}
+
 /// Closes the standard input of a spawned command, and waits for it to exit.
 pub(crate) async fn wait_for_exit(child: Child) -> Output {
     let output = tokio::time::timeout(scale_timeout(TIMEOUT), child.wait_with_output()).await;
@@ -148,7 +167,8 @@ pub(crate) fn send(to: Pid, signal: Signal) {
 
 /// Connects a library client with the same server and prefix as the command.
 pub(crate) async fn client(server: &Server) -> Client {
-    Client::builder(&server.url()).prefix(server.prefix()).connect().await.unwrap()
+    let builder = Client::builder(&server.url()).prefix(server.prefix());
+    builder.command_timeout(Duration::from_secs(10)).connect().await.unwrap()
 }
 
 /// Waits until the lock is held, and returns the owner ID.

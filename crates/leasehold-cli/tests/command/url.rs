@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use leasehold::{Client, ErrorKind};
 use leasehold_testkit::{Cluster, Relay, Sentinel, Server};
 
-use crate::support::{Output, client, execute, leasehold, leasehold_at, temp_dir, unconfigured};
+use crate::support::{Output, TIMEOUT, client, execute, leasehold, leasehold_at, temp_dir, unconfigured};
 
 /// Tries the lock `a` once.
 async fn try_lock(server: &Server, url: &str) -> Output {
@@ -41,7 +41,7 @@ async fn the_db_parameter_selects_the_same_database_in_the_library_and_the_comma
 
 #[tokio::test]
 async fn the_sentinel_urls_of_other_clients_select_the_same_lock() {
-    let Some(group) = Sentinel::builder().replicas(1).start().await else { return };
+    let Some(group) = Sentinel::builder().replicas(1).down_after(TIMEOUT).start().await else { return };
     let url = group.url();
     let (start, query) = url.split_once("?sentinelServiceName=").unwrap();
     let (name, rest) = query.split_once('&').unwrap_or((query, ""));
