@@ -82,7 +82,8 @@ async fn every_call_goes_straight_to_the_shard_of_its_key() {
     assert!(other_slot.to_string().contains("the same hash tag"), "{other_slot}");
     let owner = cluster.primary_of("a").await;
     let wrong_node = cluster.nodes().iter().find(|node| *node != owner).unwrap();
-    let not_clustered = Issuer::new(client(wrong_node).await).issue("a", [1; 16]).await.unwrap_err();
+    let misconfigured = Issuer::new(client(wrong_node).await).timeout(TIMEOUT);
+    let not_clustered = misconfigured.issue("a", [1; 16]).await.unwrap_err();
     assert!(not_clustered.to_string().contains("clustered configuration"), "{not_clustered}");
 }
 

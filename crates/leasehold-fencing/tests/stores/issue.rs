@@ -6,7 +6,7 @@ use std::time::Duration;
 use leasehold_fencing::{FenceError, IssueError, Issuer, Memory, RepairError, Token, claim_or_repair};
 use leasehold_testkit::{Admin, Server, eventually, stats};
 
-use crate::support::redis::{client, client_at};
+use crate::support::redis::{TIMEOUT, client, client_at};
 use crate::support::tokens::token;
 
 const HOUR_MICROS: u64 = 3600 * 1_000_000;
@@ -28,6 +28,10 @@ impl TokenHistory {
     }
 }
 
+async fn issuer_on(server: &Server) -> Issuer {
+    Issuer::new(client(server).await).timeout(TIMEOUT)
+}
+
 async fn clock(admin: &mut Admin) -> u64 {
     let time = admin.call(&["TIME"]).await.texts();
     time[0].parse::<u64>().unwrap() * 1_000_000 + time[1].parse::<u64>().unwrap()
@@ -37,7 +41,7 @@ async fn clock(admin: &mut Admin) -> u64 {
 async fn tokens_increase_after_counter_loss() {
     let server = Server::builder().arg("appendonly", "yes").arg("appendfsync", "always").start().await;
     let mut admin = server.admin().await;
-    let issuer = Issuer::new(client(&server).await);
+    let issuer = issuer_on(&server).await;
     let mut history = TokenHistory::default();
     history.issue_five("no failure", &issuer).await;
 
@@ -68,7 +72,7 @@ async fn wait_for_reconnect(issuer: &Issuer) {
 #[tokio::test]
 async fn tokens_increase_after_restart_and_eviction() {
     let server = Server::dedicated().await;
-    let issuer = Issuer::new(client(&server).await);
+    let issuer = issuer_on(&server).await;
     let mut history = TokenHistory::default();
     history.issue_five("no failure", &issuer).await;
     server.restart().await;
@@ -90,12 +94,12 @@ async fn tokens_increase_after_restart_and_eviction() {
 #[tokio::test]
 async fn tokens_increase_after_promoting_a_lagging_replica() {
     let primary = Server::dedicated().await;
-    let on_primary = Issuer::new(client(&primary).await);
+    let on_primary = issuer_on(&primary).await;
     let mut history = TokenHistory::default();
     history.issue_five("no failure", &on_primary).await;
     let replica = primary.replica().await;
     replica.promote().await;
-    let on_replica = Issuer::new(client(&replica).await);
+    let on_replica = issuer_on(&replica).await;
     assert_eq!(on_replica.current("job").await.unwrap(), history.0.last().map(Token::sequence));
 
     // Both servers issue tokens, because the primary keeps running after the replica is promoted.
@@ -110,7 +114,7 @@ async fn tokens_increase_after_promoting_a_lagging_replica() {
 async fn plain_duplicate_is_rejected_and_repaired() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let issuer = Issuer::new(client(&server).await).plain();
+    let issuer = issuer_on(&server).await.plain();
     let stock: Memory<u32> = Memory::new();
     let first = issuer.issue("job", [1; 16]).await.unwrap();
     assert_eq!(first.sequence(), 1);
@@ -138,7 +142,7 @@ async fn plain_duplicate_is_rejected_and_repaired() {
 async fn stale_token_after_clock_step_is_repaired() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let issuer = Issuer::new(client(&server).await);
+    let issuer = issuer_on(&server).await;
     let stock: Memory<u32> = Memory::new();
     let ahead = token("job", clock(&mut admin).await + HOUR_MICROS, 1);
     stock.claim(&ahead).unwrap();
@@ -177,7 +181,7 @@ async fn stale_token_after_clock_step_is_repaired() {
 async fn tokens_increase_once_the_clock_catches_up() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let issuer = Issuer::new(client(&server).await);
+    let issuer = issuer_on(&server).await;
     let ahead = clock(&mut admin).await + 500_000;
     assert_eq!(issuer.raise("job", ahead).await.unwrap(), ahead);
     let last = issuer.issue("job", [1; 16]).await.unwrap();
@@ -192,7 +196,7 @@ async fn tokens_increase_once_the_clock_catches_up() {
 async fn sequences_are_exact_up_to_the_maximum() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let issuer = Issuer::new(client(&server).await);
+    let issuer = issuer_on(&server).await;
     // Lua's default number format would round a 16-digit counter.
     let start = clock(&mut admin).await + HOUR_MICROS + 7;
     assert_eq!(issuer.raise("job", start).await.unwrap(), start);
@@ -226,7 +230,7 @@ async fn sequences_are_exact_up_to_the_maximum() {
 async fn invalid_counter_is_refused_and_left_unchanged() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let clock_based = Issuer::new(client(&server).await);
+    let clock_based = issuer_on(&server).await;
     let garbage = ["", "x", "1.5", "1e3", " 1", "+1", "007", "00", "-0", "-1", "-5"];
     let too_large = ["9007199254740991", "9007199254740993", "9999999999999999", "-9223372036854775808"];
     let mut failures = Vec::new();
@@ -255,7 +259,7 @@ async fn invalid_counter_is_refused_and_left_unchanged() {
 async fn raise_rejects_a_mark_too_far_ahead() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let clock_based = Issuer::new(client(&server).await);
+    let clock_based = issuer_on(&server).await;
     let now = clock(&mut admin).await;
     let decade = 10 * 366 * 24 * HOUR_MICROS;
     for too_far in [now + decade + HOUR_MICROS, Token::MAX_SEQUENCE, u64::MAX] {
@@ -267,7 +271,7 @@ async fn raise_rejects_a_mark_too_far_ahead() {
     assert_eq!(clock_based.current("job").await.unwrap(), None);
     clock_based.raise("job", now + decade - HOUR_MICROS).await.unwrap();
     // A clock-based mark (about 1.8e15) is far ahead of a plain counter.
-    let plain = Issuer::new(client(&server).await).plain();
+    let plain = issuer_on(&server).await.plain();
     assert!(matches!(plain.raise("plain", now).await, Err(IssueError::AbsurdMark(_))));
     assert_eq!(plain.raise("plain", 41).await.unwrap(), 41);
     assert_eq!(plain.issue("plain", [1; 16]).await.unwrap().sequence(), 42);
@@ -280,7 +284,7 @@ async fn raise_rejects_a_mark_too_far_ahead() {
 async fn counter_expires_a_minute_after_the_clock_passes_it() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let issuer = Issuer::new(client(&server).await);
+    let issuer = issuer_on(&server).await;
     let mut assert_expiry = async |sequence: u64| {
         let expires = admin.call(&["PEXPIRETIME", "{job}:fence"]).await.int();
         let margin = expires - i64::try_from(sequence / 1_000).unwrap();
@@ -296,7 +300,7 @@ async fn counter_expires_a_minute_after_the_clock_passes_it() {
 async fn large_value_at_the_counter_key_is_not_read() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let issuer = Issuer::new(client(&server).await);
+    let issuer = issuer_on(&server).await;
     admin.call(&["SET", "{job}:fence", &"7".repeat(1 << 20)]).await;
     assert!(matches!(issuer.current("job").await, Err(IssueError::BrokenCounter(_))));
     assert!(matches!(issuer.raise("job", 5).await, Err(IssueError::BrokenCounter(_))));
@@ -307,7 +311,7 @@ async fn large_value_at_the_counter_key_is_not_read() {
 #[tokio::test]
 async fn works_without_strlen_and_pttl_permission() {
     let server = Server::builder().acl("~* +@all -strlen -pttl").dedicated().start().await;
-    let issuer = Issuer::new(client_at(&server.url()).await);
+    let issuer = Issuer::new(client_at(&server.url()).await).timeout(TIMEOUT);
     assert_eq!(issuer.current("job").await.unwrap(), None);
     let first = issuer.issue("job", [1; 16]).await.unwrap().sequence();
     assert_eq!(issuer.raise("job", first + 5).await.unwrap(), first + 5);
@@ -318,7 +322,7 @@ async fn works_without_strlen_and_pttl_permission() {
 #[tokio::test]
 async fn counters_can_be_kept_for_the_longest_duration() {
     let server = Server::dedicated().await;
-    let issuer = Issuer::new(client(&server).await).keep_counters(Duration::MAX);
+    let issuer = issuer_on(&server).await.keep_counters(Duration::MAX);
     let first = issuer.issue("job", [1; 16]).await.unwrap().sequence();
     let raised = issuer.raise("job", first + HOUR_MICROS).await.unwrap();
     assert_eq!(issuer.issue("job", [2; 16]).await.unwrap().sequence(), raised + 1);

@@ -5,9 +5,13 @@ use std::time::Duration;
 use leasehold_fencing::{FenceError, FencedCommand, RedisFence, Token, conformance};
 use leasehold_testkit::{Direction, Relay, Server, eventually, stats};
 
-use crate::support::redis::{client, client_at};
+use crate::support::redis::{TIMEOUT, client, client_at};
 use crate::support::redis_store::RedisStore;
 use crate::support::tokens::token;
+
+async fn stock_fence(server: &Server) -> RedisFence {
+    RedisFence::new(client(server).await, "stock").timeout(TIMEOUT)
+}
 
 fn get(key: &str) -> FencedCommand {
     FencedCommand::new("GET").key(key)
@@ -27,7 +31,7 @@ async fn redis_conforms() {
 async fn rejects_missing_invalid_and_unrelated_marks() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let fence = RedisFence::new(client(&server).await, "stock");
+    let fence = stock_fence(&server).await;
     let ours = token("stock:1", 7, 1);
     let claim = fence.claim(&ours, "mark").await.unwrap();
 
@@ -71,7 +75,7 @@ async fn rejects_missing_invalid_and_unrelated_marks() {
 async fn refused_mark_is_left_unchanged() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let fence = RedisFence::new(client(&server).await, "stock").keep_marks(Duration::from_secs(60));
+    let fence = stock_fence(&server).await.keep_marks(Duration::from_secs(60));
     let ours = token("stock:1", 7, 1);
     let claim = fence.claim(&ours, "mark").await.unwrap();
     let sequences = ["", "x", "1.5", "1e3", " 1", "-1", "9007199254740993", "99999999999999999999"];
@@ -92,7 +96,7 @@ async fn refused_mark_is_left_unchanged() {
 async fn returns_replies_and_keeps_the_claim_after_errors() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let fence = RedisFence::new(client(&server).await, "stock").keep_marks(Duration::from_secs(60));
+    let fence = stock_fence(&server).await.keep_marks(Duration::from_secs(60));
     let ours = token("stock:1", 7, 1);
     let (claim, nothing) = fence.claim_and_call(&ours, "mark", get("none")).await.unwrap();
     assert!(nothing.is_null());
@@ -146,7 +150,7 @@ async fn does_not_resend_after_a_lost_reply() {
 async fn large_value_at_the_mark_key_is_not_read() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let fence = RedisFence::new(client(&server).await, "stock");
+    let fence = stock_fence(&server).await;
     admin.call(&["SET", "mark", &"x".repeat(1 << 20)]).await;
     let outcome = fence.claim(&token("stock:1", 7, 1), "mark").await;
     assert!(matches!(outcome, Err(FenceError::Store(_))), "{outcome:?}");
@@ -156,7 +160,7 @@ async fn large_value_at_the_mark_key_is_not_read() {
 #[tokio::test]
 async fn mark_outlives_deleted_and_expired_data() {
     let server = Server::dedicated().await;
-    let fence = RedisFence::new(client(&server).await, "stock");
+    let fence = stock_fence(&server).await;
     let claim = fence.claim(&token("stock", 8, 2), "mark").await.unwrap();
     let delete = FencedCommand::new("DEL").key("value");
     let expire = FencedCommand::new("PEXPIREAT").key("value").arg("1");
@@ -172,7 +176,7 @@ async fn mark_outlives_deleted_and_expired_data() {
 #[tokio::test]
 async fn first_claim_with_a_failing_command_can_be_repeated() {
     let server = Server::dedicated().await;
-    let fence = RedisFence::new(client(&server).await, "stock");
+    let fence = stock_fence(&server).await;
     let ours = token("stock", 8, 2);
     let failed = fence.claim_and_call(&ours, "mark", FencedCommand::new("NONSENSE")).await;
     assert!(matches!(failed, Err(FenceError::Store(_))), "{failed:?}");
@@ -183,7 +187,7 @@ async fn first_claim_with_a_failing_command_can_be_repeated() {
 #[tokio::test]
 async fn holder_whose_mark_has_expired_can_claim_again() {
     let server = Server::dedicated().await;
-    let fence = RedisFence::new(client(&server).await, "stock").keep_marks(Duration::from_secs(60));
+    let fence = stock_fence(&server).await.keep_marks(Duration::from_secs(60));
     let ours = token("stock", 8, 2);
     let claim = fence.claim(&ours, "mark").await.unwrap();
     server.admin().await.call(&["PEXPIREAT", "mark", "1"]).await;
@@ -199,7 +203,7 @@ async fn holder_whose_mark_has_expired_can_claim_again() {
 #[tokio::test]
 async fn marks_can_be_kept_for_the_longest_duration() {
     let server = Server::dedicated().await;
-    let fence = RedisFence::new(client(&server).await, "stock").keep_marks(Duration::MAX);
+    let fence = stock_fence(&server).await.keep_marks(Duration::MAX);
     fence.claim(&token("stock", 8, 2), "mark").await.unwrap().call(set("value", "1")).await.unwrap();
     assert!(fence.claim(&token("stock", 7, 1), "mark").await.unwrap_err().is_refused());
 }

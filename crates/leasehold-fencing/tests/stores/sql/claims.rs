@@ -168,17 +168,20 @@ async fn processes_sharing_a_hold_do_not_block_each_other() {
 #[tokio::test]
 async fn begin_within_ends_a_frozen_transaction() {
     let Some((pool, _database)) = databases::postgres().await else { return };
+    // Otherwise, the claim would end the transaction itself.
+    let options = (*pool.connect_options()).clone().options([("leasehold.frozen_timeout", "off")]);
+    let pool = PgPoolOptions::new().connect_with(options).await.unwrap();
     let fence = PgFence::new("orders");
     query("INSERT INTO register (name, value) VALUES ('orders/1', 0)").execute(&pool).await.unwrap();
-    let lease = Duration::from_secs(1);
+    let lease = Duration::from_secs(4);
     let mut stale = fence.begin_within(&pool, &token("orders/1", 7, 1), lease).await.unwrap();
-    let impatient = fence.begin_within(&pool, &token("orders/1", 8, 2), lease / 10).await;
+    let impatient = fence.begin_within(&pool, &token("orders/1", 8, 2), lease / 40).await;
     assert!(matches!(impatient, Err(FenceError::Store(_))), "the timeout also applies to the claim");
-    query("UPDATE register SET value = 99").execute(&mut *stale).await.unwrap();
     let started = Instant::now();
+    query("UPDATE register SET value = 99").execute(&mut *stale).await.unwrap();
     let mut tx = fence.begin(&pool, &token("orders/1", 8, 2)).await.unwrap();
     let waited = started.elapsed();
-    assert!(waited > lease / 2 && waited < lease * 20, "{waited:?}");
+    assert!(waited > lease / 2 && waited < lease * 5, "{waited:?}");
     let value: i32 = query_scalar("SELECT value FROM register").fetch_one(&mut *tx).await.unwrap();
     assert_eq!(value, 0);
     stale.commit().await.unwrap_err();
@@ -194,9 +197,9 @@ async fn idle_timeout_ends_a_frozen_transaction_in_mariadb() {
     let options = (*pool.connect_options()).clone();
     let limited =
         sqlx::mysql::MySqlPoolOptions::new().max_connections(1).connect_with(options).await.unwrap();
-    query("SET SESSION idle_transaction_timeout = 1").execute(&limited).await.unwrap();
     let fence = MySqlFence::new("orders");
-    let stale = fence.begin(&limited, &token("orders/1", 7, 1)).await.unwrap();
+    let mut stale = fence.begin(&limited, &token("orders/1", 7, 1)).await.unwrap();
+    query("SET SESSION idle_transaction_timeout = 1").execute(&mut *stale).await.unwrap();
     fence.claim(&pool, &token("orders/1", 8, 2)).await.unwrap();
     stale.commit().await.unwrap_err();
 }

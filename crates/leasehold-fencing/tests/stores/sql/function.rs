@@ -8,7 +8,7 @@ use sqlx::mysql::MySqlPoolOptions;
 use sqlx::{MySqlPool, query, query_scalar, raw_sql};
 use tokio::time::timeout;
 
-use crate::support::databases;
+use crate::support::databases::{self, WaitUntilBlocked as _};
 use crate::support::fence_check::{
     BeginAt as _, FenceCheck as _, FunctionStore, LEVELS, on_each_server, sqlstate,
 };
@@ -270,7 +270,10 @@ async fn fence_check_and_the_released_fence_exclude_each_other() {
         let mut open = pool.begin().await.unwrap();
         open.fence_check(&old).await.unwrap();
         let mut claim = Box::pin(pool.released_claim(&new));
-        assert!(timeout(PAUSE, &mut claim).await.is_err(), "the released claim did not wait");
+        tokio::select! {
+            () = &mut claim => panic!("the released claim did not wait"),
+            () = pool.wait_until_blocked() => {}
+        }
         // A later transaction queues behind the claim.
         let mut later = pool.begin().await.unwrap();
         let mut check = Box::pin(later.fence_check(&old));

@@ -5,7 +5,6 @@ use std::time::Duration;
 use leasehold_fencing::{FenceError, FencedTx, Isolation, PgFence, Token};
 use sqlx::postgres::PgPoolOptions;
 use sqlx::{PgConnection, PgPool, Postgres, query, query_scalar};
-use tokio::time::timeout;
 
 use crate::support::cancel::cancel_after;
 use crate::support::databases;
@@ -106,8 +105,14 @@ async fn keeps_the_claim_when_a_cancelled_statement_fails() {
         let fence = PgFence::new("orders").sequential();
         stale.begin(&pool, &old).await.unwrap().commit().await.unwrap();
         let mut tx = fence.begin(&pool, &new).await.unwrap();
-        let failing = "SELECT 1 / length(pg_sleep(0.2)::text)";
-        timeout(Duration::from_millis(50), query(failing).execute(&mut *tx)).await.unwrap_err();
+        let mut gate = pool.begin().await.unwrap();
+        query("SELECT pg_advisory_xact_lock(1)").execute(&mut *gate).await.unwrap();
+        let failing = "SELECT 1 / length(pg_advisory_xact_lock(1)::text)";
+        tokio::select! {
+            outcome = query(failing).execute(&mut *tx) => panic!("{outcome:?}"),
+            () = databases::wait_until_blocked(&pool) => {}
+        }
+        gate.rollback().await.unwrap();
         if explicit {
             tx.rollback().await.unwrap();
         } else {

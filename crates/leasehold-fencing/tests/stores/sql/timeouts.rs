@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use leasehold_fencing::{FenceError, PgFence};
-use sqlx::{PgConnection, query_scalar, raw_sql};
+use sqlx::{PgConnection, PgPool, query_scalar, raw_sql};
 
 use crate::support::databases;
 use crate::support::fence_check::FenceCheck as _;
@@ -44,7 +44,10 @@ async fn attempts_of_a_claim_together_respect_the_users_timeouts() {
             format!("GRANT ALL ON fence_mark TO {{role}}; ALTER ROLE {{role}} SET {setting} = '1200ms'");
         let pool = databases::connect_as_new_role(&admin, &setup).await;
         let resource = unique_name("orders/");
-        let open = PgFence::new("orders").begin(&pool, &token(&resource, 7, 1)).await.unwrap();
+        // The holder needs the same role, or the claim could not end its session.
+        let options = (*pool.connect_options()).clone().options([(setting, "0")]);
+        let unlimited = PgPool::connect_with(options).await.unwrap();
+        let open = PgFence::new("orders").begin(&unlimited, &token(&resource, 7, 1)).await.unwrap();
         let newer = token(&resource, 8, 2);
         let outcome = PgFence::new("orders").begin_within(&pool, &newer, Duration::from_secs(27)).await;
         assert!(matches!(outcome, Err(FenceError::Store(_))), "{setting}: {outcome:?}");

@@ -8,7 +8,7 @@ use leasehold_testkit::eventually;
 use sqlx::mysql::MySqlPoolOptions;
 use sqlx::postgres::PgPoolOptions;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous};
-use sqlx::{AssertSqlSafe, MySqlPool, PgPool, SqlitePool, query, query_scalar, raw_sql};
+use sqlx::{AssertSqlSafe, MySqlPool, PgPool, Row as _, SqlitePool, query, query_scalar, raw_sql};
 
 use super::server::{MARIADB, MYSQL, POSTGRES, Server};
 use super::tokens::unique_name;
@@ -77,6 +77,30 @@ pub(crate) async fn wait_until_blocked(pool: &PgPool) {
                    WHERE datname = current_database() AND cardinality(pg_blocking_pids(pid)) > 0)";
     let is_blocked = async || query_scalar(blocked).fetch_one(pool).await.unwrap();
     eventually("a session waits for a lock", Duration::from_secs(60), is_blocked).await;
+}
+
+/// Like [`wait_until_blocked`], for a test that runs on each server.
+pub(crate) trait WaitUntilBlocked {
+    async fn wait_until_blocked(&self);
+}
+
+impl WaitUntilBlocked for PgPool {
+    async fn wait_until_blocked(&self) {
+        wait_until_blocked(self).await;
+    }
+}
+
+impl WaitUntilBlocked for MySqlPool {
+    async fn wait_until_blocked(&self) {
+        let table = format!("of table `{}`.", self.connect_options().get_database().unwrap());
+        // `information_schema.innodb_trx` is a cache, which is not refreshed while it is polled.
+        let is_blocked = async || {
+            let status = raw_sql("SHOW ENGINE INNODB STATUS").fetch_one(self).await.unwrap();
+            let status = String::from_utf8_lossy(status.get_unchecked("Status"));
+            status.lines().any(|line| line.contains(&table) && line.ends_with(" waiting"))
+        };
+        eventually("a session waits for a lock", Duration::from_secs(60), is_blocked).await;
+    }
 }
 
 /// Creates a database in MariaDB.

@@ -8,6 +8,9 @@ use fred::types::Builder;
 use fred::types::config::{Config, ReconnectPolicy};
 use leasehold_testkit::Server;
 
+/// Replaces the default timeout of a fence or an issuer, which a busy machine can exceed.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
+
 pub(crate) async fn client(server: &Server) -> Client {
     client_at(&server.admin_url()).await
 }

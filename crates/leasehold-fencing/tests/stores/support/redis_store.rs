@@ -6,6 +6,7 @@ use fred::interfaces::ClientLike;
 use fred::types::{ClusterHash, CustomCommand, Value};
 use leasehold_fencing::{FenceError, FencedCommand, FencedStore, RedisClaim, RedisFence, Token};
 
+use super::redis::TIMEOUT;
 use super::test_store::TestStore;
 
 pub(crate) struct RedisStore {
@@ -15,7 +16,7 @@ pub(crate) struct RedisStore {
 
 impl RedisStore {
     pub(crate) fn new(client: Client, scope: &str) -> Self {
-        Self { fence: RedisFence::new(client.clone(), scope), client }
+        Self { fence: RedisFence::new(client.clone(), scope).timeout(TIMEOUT), client }
     }
 
     async fn call_unfenced(&self, command: &'static str, arguments: Vec<Value>) -> Value {
