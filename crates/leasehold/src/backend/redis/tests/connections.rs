@@ -11,7 +11,6 @@ use crate::backend::api::BackendErrorKind;
 /// Returns a configuration with short timeouts and frequent pings.
 fn fast_config() -> NodeConfig {
     NodeConfig {
-        connect_timeout: Duration::from_millis(500),
         command_timeout: Duration::from_millis(200),
         push_ping_interval: Duration::from_millis(100),
         ..NodeConfig::default()

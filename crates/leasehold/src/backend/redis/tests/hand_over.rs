@@ -31,7 +31,10 @@ async fn skips_unsubscribed_waiters() {
     assert_eq!(grant.stamp.unwrap().run_id, b.status().run_id.unwrap());
     assert_all_expire(&server).await;
     let left = admin_call(&mut admin, &["PTTL", keys.name()]).await.int();
-    assert!((1..=5000).contains(&left), "a grant lasts only for the claim time: {left}");
+    assert!(
+        (1..=CLAIM.as_millis()).contains(&left.try_into().unwrap()),
+        "a grant lasts only for the claim time: {left}"
+    );
     // A repeated acquire reports the grant as unclaimed until it is claimed.
     assert_eq!(expect_held(&b.acquire(&keys, first, Mode::Wait(None)).await.unwrap()).0, grant.token);
     assert!(expect_held(&b.acquire(&keys, first, Mode::Wait(None)).await.unwrap()).2);
@@ -206,15 +209,7 @@ async fn scan_over_dead_clients_is_bounded() {
     let mut b = Client::new(&server).await;
     b.ensure_subscribed().await;
     let (owner, _) = a.hold(&keys).await;
-    for i in 0..2_200 {
-        let dead = Uuid::new_v4();
-        admin_call(&mut admin, &["ZADD", &keys.queue().concat(), &i.to_string(), &format!("{dead}:1")]).await;
-        let entry = format!("30000 5000 x 1 {dead}");
-        let liveness = format!("9000000000000000 c nowhere:{dead}");
-        let w = format!("w:{dead}:1");
-        let c = format!("c:{dead}");
-        admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
-    }
+    queue_dead_clients(&mut admin, &keys, 2_200, "x 1").await;
     let (waiter, _) = b.enqueue(&keys).await;
     // The waiter is beyond the scan limit of 512 clients, so the hand-over takes further calls.
     assert!(a.release(&keys, owner).await.more_to_grant);

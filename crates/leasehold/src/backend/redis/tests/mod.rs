@@ -40,7 +40,8 @@ use crate::base::owner::OwnerId;
 
 /// Long enough that no lease expires during a test.
 const LEASE: Duration = Duration::from_secs(30);
-const CLAIM: Duration = Duration::from_secs(5);
+/// Long enough that no grant expires during a test, and easy to tell from [`LEASE`].
+const CLAIM: Duration = Duration::from_secs(15);
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A connected backend, the pushes that it receives, and a source of owner IDs.
@@ -71,6 +72,8 @@ impl Client {
         prefix: &str,
         config: NodeConfig,
     ) -> Result<Self, BackendError> {
+        // Like a real client, this one lets a slow attempt to connect finish.
+        let config = NodeConfig { slow_connect_timeout: Some(Duration::from_secs(10)), ..config };
         let endpoint = Endpoint::from_url(&url).unwrap();
         let pushes = PushHandler::default();
         let (sender, received) = unbounded_channel();
@@ -234,6 +237,23 @@ async fn admin_call(admin: &mut Admin, args: &[&str]) -> leasehold_testkit::Repl
     let reply = admin.call(args).await;
     assert!(reply.error().is_none(), "{args:?}: {reply:?}");
     reply
+}
+
+/// Queues one waiter for each of `count` clients that have no subscription. `request` is the kind and the share.
+///
+/// This sends only two commands, because thousands of round trips can outlast a lease on a busy machine.
+async fn queue_dead_clients(admin: &mut Admin, keys: &Keys, count: u32, request: &str) {
+    let mut queue = vec!["ZADD".to_owned(), keys.queue().concat()];
+    let mut waiters = vec!["HSET".to_owned(), keys.waiters().concat()];
+    for ticket in 0..count {
+        let dead = Uuid::new_v4();
+        queue.extend([ticket.to_string(), format!("{dead}:1")]);
+        waiters.extend([format!("w:{dead}:1"), format!("30000 5000 {request} {dead}")]);
+        waiters.extend([format!("c:{dead}"), format!("9000000000000000 c nowhere:{dead}")]);
+    }
+    for command in [queue, waiters] {
+        assert_eq!(admin.call(&command).await.error(), None);
+    }
 }
 
 /// Asserts that every key under the prefix has an expiry.

@@ -213,15 +213,7 @@ async fn scan_over_dead_clients_is_bounded() {
     let mut b = Client::new(&server).await;
     b.ensure_subscribed().await;
     let (owner, _) = a.hold_share(&keys, Share::WRITER).await;
-    for i in 0..2_700 {
-        let dead = Uuid::new_v4();
-        admin_call(&mut admin, &["ZADD", &keys.queue().concat(), &i.to_string(), &format!("{dead}:1")]).await;
-        let entry = format!("30000 5000 r 1/{} {dead}", crate::types::limits::RW_CAPACITY);
-        let liveness = format!("9000000000000000 c nowhere:{dead}");
-        let w = format!("w:{dead}:1");
-        let c = format!("c:{dead}");
-        admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
-    }
+    queue_dead_clients(&mut admin, &keys, 2_700, &format!("r 1/{}", crate::types::limits::RW_CAPACITY)).await;
     let (waiter, _) = b.enqueue_share(&keys, Share::READER).await;
     // The waiter is beyond the scan limit of 512 clients, so the hand-over takes further calls.
     assert!(a.release(&keys, owner).await.more_to_grant);
