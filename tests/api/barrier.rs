@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, own_process};
+use leasehold_tests::own_process;
 use tokio::task::JoinSet;
 
-use crate::support::TIMEOUT;
+use crate::support::{TIMEOUT, client, retry_if_late};
 
 #[tokio::test]
 async fn barrier_releases_when_all_parties_arrive() {
@@ -18,7 +18,7 @@ async fn barrier_releases_when_all_parties_arrive() {
     let b = b.barrier("start", 3).unwrap();
     for _ in 0..3 {
         assert!(
-            a.wait_timeout(Duration::from_millis(300)).await.unwrap().is_err(),
+            retry_if_late(async || a.wait_timeout(Duration::from_millis(300)).await).await.unwrap().is_err(),
             "a party that timed out is not counted"
         );
         // It leaves the queue in the background, and counts until then.

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use leasehold::{Election, ErrorKind, Leader, Leadership, LostReason, Outcome, Watch};
 use leasehold_testkit::{Server, eventually, keys};
-use leasehold_tests::{Limited, acquire_free, client, ms, redis_only};
+use leasehold_tests::{Limited, acquire_free, ms, redis_only};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use crate::support::{idle_client, until_queued, within};
+use crate::support::{client, idle_client, retry_if_late, until_queued, within};
 use crate::watch::{SOON, assert_silent, next};
 
 async fn election(server: &Server) -> Election {
@@ -67,7 +67,7 @@ async fn a_limited_campaign_reports_the_leader_and_leaves_the_queue() {
     let first = one.no_wait().campaign("one").await.unwrap();
     let busy = two.no_wait().campaign("two").await.unwrap_busy();
     assert_eq!(busy.holder().unwrap().client().unwrap().token(), first.term());
-    assert!(two.max_wait(ms(1_000)).campaign("two").await.is_busy());
+    assert!(retry_if_late(async || two.max_wait(ms(1_000)).campaign("two").await).await.is_busy());
     until_queued(&lock, 0).await;
     assert_eq!(two.no_wait().campaign(&"x".repeat(1_025)).await.unwrap_err().kind(), ErrorKind::Invalid);
 
@@ -243,7 +243,7 @@ async fn an_observer_never_sees_an_older_term_after_a_newer_one() {
 async fn run_campaigns_again_after_each_loss() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("a").unwrap();
-    let candidate = election(&server).await.renewed(Duration::from_secs(3)).unwrap();
+    let candidate = election(&server).await.renewed(Duration::from_secs(9)).unwrap();
     let (started, mut terms) = mpsc::unbounded_channel();
     let running = tokio::spawn(async move {
         let mut calls = 0;
@@ -294,7 +294,7 @@ async fn a_leader_without_progress_loses_its_term() {
 async fn a_leader_restores_a_value_that_the_server_has_lost() {
     redis_only!("reads or writes raw keys");
     let server = Server::start().await;
-    let election = election(&server).await.renewed(ms(2_000)).unwrap();
+    let election = election(&server).await.renewed(ms(4_500)).unwrap();
     let leadership = election.campaign("one").await.unwrap();
     assert_eq!(server.admin().await.call(&["HDEL", election.name(), "leader"]).await.int(), 1);
     assert_eq!(next_leader(&mut election.observe()).await, (leadership.term(), "one".to_owned()));

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use leasehold_testkit::{Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, client_builder, client_with_push, own_process};
+use leasehold_tests::own_process;
 use tokio::task::JoinSet;
 
-use crate::support::TIMEOUT;
+use crate::support::{TIMEOUT, client, client_builder, client_with_push, retry_if_late};
 
 #[tokio::test]
 async fn latch_closes_counts_down_and_reopens() {
@@ -22,7 +22,12 @@ async fn latch_closes_counts_down_and_reopens() {
         assert!(latch.try_close(3).await.unwrap().is_ok());
         assert!(latch.try_close(5).await.unwrap().is_err());
         assert_eq!(latch.count().await.unwrap(), 3);
-        assert!(latch.wait_timeout(Duration::from_millis(300)).await.unwrap().is_err());
+        assert!(
+            retry_if_late(async || latch.wait_timeout(Duration::from_millis(300)).await)
+                .await
+                .unwrap()
+                .is_err()
+        );
         let queue = format!(
             "{}:queue",
             if name == "a" { format!("{{{}}}", latch.name()) } else { latch.name().into() }
@@ -61,7 +66,9 @@ async fn count_down_to_zero_releases_all_waiters() {
     eventually("all waiters are queued", TIMEOUT, async || admin.call(&["ZCARD", &queue]).await.int() == 100)
         .await;
     assert_eq!(ready.count_down().await.unwrap(), 1);
-    assert!(ready.wait_timeout(Duration::from_millis(300)).await.unwrap().is_err());
+    assert!(
+        retry_if_late(async || ready.wait_timeout(Duration::from_millis(300)).await).await.unwrap().is_err()
+    );
     assert_eq!(ready.count_down().await.unwrap(), 0);
     tokio::time::timeout(TIMEOUT, waiting.join_all()).await.expect("all waiters are released");
     assert_eq!(ready.count_down().await.unwrap(), 0, "an open latch stays open");
@@ -135,7 +142,7 @@ async fn closing_a_latch_again_still_releases_earlier_waiters() {
         .await
         .expect("all waiters are released");
     assert!(
-        latch.wait_timeout(Duration::from_millis(300)).await.unwrap().is_err(),
+        retry_if_late(async || latch.wait_timeout(Duration::from_millis(300)).await).await.unwrap().is_err(),
         "the latch is closed again"
     );
 }

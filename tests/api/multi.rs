@@ -7,16 +7,16 @@ use leasehold_testkit::{Server, eventually, stats};
 use leasehold_tests::child::Child;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::beside_a;
-use leasehold_tests::{Limited, acquire_free, client, client_without_push, own_process, redis_only};
+use leasehold_tests::{Limited, acquire_free, own_process, redis_only};
 use tokio::task::JoinSet;
 
-use crate::support::TIMEOUT;
+use crate::support::{TIMEOUT, client, client_without_push};
 
 #[tokio::test]
 async fn multi_acquires_all_or_none_in_one_command() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let client = client(&server).await;
+    let client = client_without_push(&server).await;
     let b = beside_a(&server, "b");
     let both = client.all([b.as_str(), "a"]).unwrap();
     // Load the script, so that the next acquire is a single call.

@@ -6,9 +6,9 @@ use leasehold_tests::inspector::Inspector;
 use leasehold_tests::rng::Rng;
 use leasehold_tests::store::Store;
 use leasehold_tests::topology::{skip_on, until_quiet};
-use leasehold_tests::{Limited, client, ms, own_process, redis_only};
+use leasehold_tests::{Limited, ms, own_process, redis_only};
 
-use crate::support::{TIMEOUT, idle_client, key, side_key, within};
+use crate::support::{TIMEOUT, client, client_builder, key, side_key, within};
 
 fn permits(client: &Client, size: u32) -> NumberedPermits {
     client.numbered_permits("a", size).unwrap()
@@ -83,7 +83,7 @@ async fn expiry_and_a_forced_release_free_only_their_number() {
     let gpus = permits(&client(&server).await, 3);
     let stuck = take(&gpus).await;
     let kept = take(&gpus).await;
-    let crashed = take(&gpus.clone().fixed(ms(500)).unwrap()).await;
+    let crashed = gpus.clone().fixed(ms(500)).unwrap().max_wait(TIMEOUT).acquire().await.unwrap();
     let second = within("the lease expires", TIMEOUT, gpus.acquire()).await.unwrap();
     assert!(second.number() == 2 && !crashed.is_held());
 
@@ -160,7 +160,9 @@ async fn commands_do_not_grow_with_the_size() {
     own_process!();
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let gpus = permits(&idle_client(&server).await, 4_096).fixed(ms(600_000)).unwrap();
+    // With push, the holds would be renewed after a second, and checked after each change of their record.
+    let client = client_builder(&server).without_push().command_timeout(TIMEOUT).connect().await.unwrap();
+    let gpus = permits(&client, 4_096).fixed(ms(600_000)).unwrap();
     let mut held = Vec::new();
     for _ in 0..64 {
         let batch = vec![gpus.clone(); 64].into_iter().map(|gpus| async move { take(&gpus).await });

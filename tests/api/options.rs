@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use leasehold::{Error, HoldOptions, Outcome, Seen};
 use leasehold_testkit::Server;
-use leasehold_tests::{Limited, acquire_free, client, ms};
+use leasehold_tests::{Limited, acquire_free, ms};
 
-use crate::support::until_queued;
+use crate::support::{client, retry_if_late, until_queued};
 
 const LEASE: Duration = Duration::from_secs(77);
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -53,7 +53,7 @@ async fn a_multi_lock_reserves_its_locks_only_if_it_got_all_of_them() {
     let b = client.lock("b").unwrap();
     let all = client.all(["a", "b"]).unwrap().min_hold(HOUR).unwrap();
     let holder = acquire_free(&b).await;
-    assert!(all.max_wait(ms(1_000)).acquire().await.is_busy());
+    assert!(retry_if_late(async || all.max_wait(ms(1_000)).acquire().await).await.is_busy());
     assert_eq!(acquire_free(&a).await.release().await.unwrap(), Outcome::Released);
 
     let release = async {

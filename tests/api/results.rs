@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use leasehold::{Error, ErrorKind, Evicted, Held, Kind, Lock, LostReason, Refused, Slot};
 use leasehold_testkit::Server;
-use leasehold_tests::{Limited, acquire_free, client, ms};
+use leasehold_tests::{Limited, acquire_free, ms};
 
-use crate::support::{TIMEOUT, until_queued};
+use crate::support::{TIMEOUT, client, retry_if_late, until_queued};
 
 #[derive(Debug, thiserror::Error)]
 enum AppError {
@@ -112,7 +112,7 @@ async fn run_within_waits_in_the_queue_until_its_limit() {
     let lock = client(&server).await.lock("a").unwrap();
     let holder = acquire_free(&lock).await;
     let first = holder.token();
-    assert!(lock.max_wait(ms(1_000)).run(must_not_run).await.is_busy());
+    assert!(retry_if_late(async || lock.max_wait(ms(1_000)).run(must_not_run).await).await.is_busy());
     let release = async {
         until_queued(&lock, 1).await;
         drop(holder);
@@ -150,16 +150,22 @@ async fn each_refusal_has_its_reason_and_the_deprecated_forms_agree() {
     assert_eq!(other.release().await.unwrap(), leasehold::Outcome::Released);
     assert!(reader.upgrade().await.unwrap());
 
-    assert!(latch.wait_within(Duration::ZERO).await.unwrap());
+    assert!(retry_if_late(async || latch.wait_within(Duration::ZERO).await).await.unwrap());
     assert_eq!([latch.close(1).await.unwrap(), latch.close(1).await.unwrap()], [true, false]);
     assert_eq!(latch.try_close(1).await.unwrap(), Err(Refused::AlreadyClosed));
-    assert_eq!(latch.wait_timeout(Duration::ZERO).await.unwrap(), Err(Refused::StillClosed));
-    assert!(!latch.wait_within(Duration::ZERO).await.unwrap());
+    assert_eq!(
+        retry_if_late(async || latch.wait_timeout(Duration::ZERO).await).await.unwrap(),
+        Err(Refused::StillClosed)
+    );
+    assert!(!retry_if_late(async || latch.wait_within(Duration::ZERO).await).await.unwrap());
 
     let pair = client.barrier("c", 2).unwrap();
     let single = client.barrier("d", 1).unwrap();
     assert!(single.wait_within(TIMEOUT).await.unwrap());
-    assert_eq!(pair.wait_timeout(Duration::ZERO).await.unwrap(), Err(Refused::PartiesMissing));
+    assert_eq!(
+        retry_if_late(async || pair.wait_timeout(Duration::ZERO).await).await.unwrap(),
+        Err(Refused::PartiesMissing)
+    );
 }
 
 #[tokio::test]

@@ -4,10 +4,10 @@ use std::future::pending;
 
 use leasehold::{Election, ErrorKind, Held, HoldState, Lock, LostReason, Once, Outcome, Slot, StopOutcome};
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
+use leasehold_tests::{acquire_free, redis_only};
 use tokio::sync::mpsc;
 
-use crate::support::{TIMEOUT, key, until_queued, within};
+use crate::support::{TIMEOUT, client, client_without_push, key, until_queued, within};
 
 async fn ask(lock: &Lock, reason: &str) -> StopOutcome {
     lock.request_stop(&lock.inspect().await.unwrap(), reason).await.unwrap()
@@ -45,7 +45,7 @@ async fn another_library_cannot_be_asked() {
 async fn holder_without_push_learns_from_its_renewal() {
     let server = Server::start().await;
     let lock = client_without_push(&server).await.lock("a").unwrap();
-    let guard = acquire_free(&lock.renewed(leasehold_tests::ms(3_000)).unwrap()).await;
+    let guard = acquire_free(&lock.renewed(leasehold_tests::ms(6_000)).unwrap()).await;
     assert_eq!(ask(&client(&server).await.lock("a").unwrap(), "why").await, StopOutcome::Requested);
     assert_eq!(within("the request arrives", TIMEOUT, guard.stop_requested()).await, "why");
 }

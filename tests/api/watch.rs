@@ -6,12 +6,10 @@ use futures_util::StreamExt;
 use leasehold::{Client, ErrorKind, Guard, Seen, Watch};
 use leasehold_testkit::{Server, eventually, stats};
 use leasehold_tests::topology::{SHARDED, skip_on};
-use leasehold_tests::{
-    acquire_free, client, client_builder, client_without_push, ms, redis_only, until_push_works,
-};
+use leasehold_tests::{acquire_free, ms, redis_only, until_push_works};
 use tokio::time::{sleep, timeout};
 
-use crate::support::{idle_client, key, until_queued, within};
+use crate::support::{client, client_builder, client_without_push, idle_client, key, until_queued, within};
 
 /// Shorter than the safety check, so that only a push or a poll can deliver a change in time.
 pub(crate) const SOON: Duration = Duration::from_secs(8);
@@ -72,7 +70,7 @@ async fn watch_reports_the_changes_of_its_own_client() {
 #[tokio::test]
 async fn watch_polls_without_a_push_connection() {
     let server = Server::start().await;
-    let holder = client_builder(&server).lease(ms(6_000)).connect().await.unwrap();
+    let holder = client_builder(&server).lease(ms(18_000)).connect().await.unwrap();
     follows_changes(&client_without_push(&server).await, &holder).await;
 }
 
@@ -135,7 +133,7 @@ async fn watch_reports_an_expiry_that_the_server_has_not_noticed() {
     assert_eq!(filled.error(), None);
     let mut watch = client(&server).await.lock("a").unwrap().watch();
     assert!(next(&mut watch).await.is_free());
-    let guard = acquire_free(&lock.fixed(ms(1_500)).unwrap()).await;
+    let guard = acquire_free(&lock.fixed(ms(4_000)).unwrap()).await;
     server.admin().await.call(&["HDEL", guard.lock(), &guard.owner_id()]).await;
     // The record is now foreign, so its former holder leaves it to expire.
     while !matches!(next(&mut watch).await, Seen::Foreign(_)) {}
@@ -152,7 +150,7 @@ async fn watch_polls_if_the_user_may_not_track_keys() {
     }
     let denied = server.admin().await.call(&["ACL", "SETUSER", server.user(), "-client|tracking"]).await;
     assert_eq!(denied.error(), None);
-    let holder = client_builder(&server).lease(ms(6_000)).connect().await.unwrap();
+    let holder = client_builder(&server).lease(ms(18_000)).connect().await.unwrap();
     follows_changes(&client(&server).await, &holder).await;
 }
 

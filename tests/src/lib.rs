@@ -2,6 +2,8 @@
 //!
 //! - A client polls if its push connection takes more than 250 ms to open. Call `until_push_works` before a test depends on
 //!   a push, or counts commands or connections. Give a holder `without_push` if its early renewal would be counted.
+//! - An `api` test takes its clients from `tests/api/support.rs`, which gives them a longer command timeout, and wraps a
+//!   call with a short `max_wait` in `retry_if_late`.
 //! - Start a test with `own_process!()` if it depends on global state or is a load test.
 //! - Start an `api` test about Redis itself with `redis_only!("reason")`; see `tests/src/memory.rs`. The core's doctests
 //!   use the in-memory store, unless they need a server, a database or a signal.
@@ -100,7 +102,12 @@ pub async fn client_with_push(server: &Server) -> Client {
     client
 }
 
-async fn connect(builder: ClientBuilder, server: &Server) -> Client {
+/// Connects a client to `server` with the options of `builder`.
+///
+/// # Panics
+///
+/// If the connection fails.
+pub async fn connect(builder: ClientBuilder, server: &Server) -> Client {
     let client = builder.connect().await.unwrap_or_else(|error| panic!("{error}"));
     server.outdate_slot_maps().await;
     client

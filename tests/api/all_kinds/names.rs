@@ -2,8 +2,10 @@
 
 use leasehold::{Client, Error, ErrorKind, Guard, Permit};
 use leasehold_testkit::{Server, keys};
+use leasehold_tests::busy_as_none;
 use leasehold_tests::kinds::KINDS;
-use leasehold_tests::{busy_as_none, client};
+
+use crate::support::client;
 
 const PRIMITIVES: [(&str, &str); 6] = [
     ("lock", "a lock"),

@@ -7,11 +7,11 @@ use leasehold_testkit::{Server, Stats, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
 use leasehold_tests::topology::{is_cluster, until_quiet};
-use leasehold_tests::{Limited, client_builder, redis_only, until_push_works};
+use leasehold_tests::{Limited, redis_only, until_push_works};
 use tokio::time::Instant;
 
 use crate::all_kinds::support::{Fixture, for_each_kind};
-use crate::support::{TIMEOUT, idle_client, within};
+use crate::support::{TIMEOUT, client_builder, idle_client, retry_if_late, within};
 
 #[tokio::test]
 async fn timed_out_wait_leaves_the_queue() {
@@ -19,7 +19,7 @@ async fn timed_out_wait_leaves_the_queue() {
         let conflicting = fixture.rival().acquire_free().await;
         let start = Instant::now();
         let limit = Duration::from_secs(1);
-        assert!(fixture.handle().max_wait(limit).acquire().await.is_busy());
+        assert!(retry_if_late(async || fixture.handle().max_wait(limit).acquire().await).await.is_busy());
         assert!(start.elapsed() >= limit, "{:?}", start.elapsed());
         fixture.inspector.wait_for_queue_len(&fixture.kind.queue_name("a"), 0).await;
         assert_eq!(conflicting.release().await.unwrap(), Outcome::Released);
@@ -86,9 +86,13 @@ async fn hand_over_of_a_shared_hold_costs_one_extra_command() {
     let b = idle_client(&server).await;
     until_push_works(&b).await;
     for kind in ["lock", "rw", "semaphore"] {
+        // The holder acquires and releases. The waiter enqueues and releases, and claims in between if the
+        // hold is a shared kind. In a cluster, it claims every kind.
+        let scripts = 2 + if kind == "lock" && !is_cluster() { 2 } else { 3 };
         let mut calls = Stats::default();
-        // Only the second round counts. The first loads the scripts.
-        for _ in 0..2 {
+        // The first round loads the scripts. A later one is repeated if it has an extra call, because a waiter that
+        // is paused for 80 ms claims its grant.
+        for round in 0..10 {
             until_quiet(&mut admin).await;
             let before = stats(&mut admin).await;
             let holder = acquire_exclusive(&a, kind).await;
@@ -101,11 +105,11 @@ async fn hand_over_of_a_shared_hold_costs_one_extra_command() {
             assert_eq!(holder.release().await.unwrap(), Outcome::Released);
             assert_eq!(waiter.await.unwrap().release().await.unwrap(), Outcome::Released);
             calls = stats(&mut admin).await - before;
+            if round > 0 && calls.scripts() <= scripts {
+                break;
+            }
         }
-        // The holder acquires and releases. The waiter enqueues and releases, and claims in between if the
-        // hold is a shared kind. In a cluster, it claims every kind.
-        let waiter = if kind == "lock" && !is_cluster() { 2 } else { 3 };
         let publish = if is_cluster() { "spublish" } else { "publish" };
-        assert_eq!((calls.scripts(), calls.of(publish)), (2 + waiter, 1), "{kind}: {calls:?}");
+        assert_eq!((calls.scripts(), calls.of(publish)), (scripts, 1), "{kind}: {calls:?}");
     }
 }

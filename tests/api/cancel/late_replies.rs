@@ -3,7 +3,9 @@
 use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::cancel::{CancelPoint, poll_up_to};
-use leasehold_tests::{acquire_free, client, own_process};
+use leasehold_tests::{acquire_free, own_process};
+
+use crate::support::client;
 
 /// Each call receives its own reply, although the calls before it were cancelled.
 #[tokio::test]

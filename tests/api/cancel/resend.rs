@@ -5,12 +5,14 @@ use leasehold_testkit::{Fault, Proxy, Server};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{builder_through, redis_only};
 
-use crate::support::load_scripts;
+use crate::support::{COMMAND_TIMEOUT, load_scripts};
 
 /// Connects a client through a proxy and loads the scripts, so that each later call is one request.
 async fn client_with_proxy(server: &Server) -> (Proxy, Client) {
     let proxy = Proxy::to(server);
-    let client = builder_through(proxy.detour(), server).connect().await.unwrap();
+    // With push, a hold that lasts a second would be renewed early.
+    let builder = builder_through(proxy.detour(), server).without_push().command_timeout(COMMAND_TIMEOUT);
+    let client = builder.connect().await.unwrap();
     load_scripts(&client).await;
     (proxy, client)
 }

@@ -3,10 +3,10 @@
 
 use leasehold::{ErrorKind, Evicted, Holder, Outcome, Remaining, Seen};
 use leasehold_testkit::{Admin, Server, eventually, keys};
-use leasehold_tests::{Limited, acquire_free, client, ms, redis_only};
+use leasehold_tests::{Limited, acquire_free, ms, redis_only};
 
 use crate::lock::support::{TIMEOUT, record};
-use crate::support::{exists, key, pttl, side_key, until_queued};
+use crate::support::{client, exists, key, pttl, retry_if_late, side_key, until_queued};
 
 /// Returns each Redis type that a lock cannot have, with a command that creates it at `key`.
 fn non_lock_values(key: &str) -> Vec<(&'static str, Vec<String>)> {
@@ -165,7 +165,8 @@ async fn every_key_has_an_expiry_at_every_stage() {
     assert_all_expire(&mut admin, "claim").await;
     next.confirm().await.unwrap();
     assert_all_expire(&mut admin, "renew").await;
-    let _ = one.lock("a").unwrap().max_wait(ms(200)).acquire().await.unwrap_busy();
+    let _ =
+        retry_if_late(async || one.lock("a").unwrap().max_wait(ms(200)).acquire().await).await.unwrap_busy();
     assert_all_expire(&mut admin, "timeout").await;
     assert_eq!(lock.force_release(&lock.inspect().await.unwrap()).await.unwrap(), leasehold::Evicted::Freed);
     assert_all_expire(&mut admin, "force").await;

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use leasehold::{ErrorKind, HandOff, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, stats};
-use leasehold_tests::{acquire_free, client};
+use leasehold_tests::acquire_free;
 
 use crate::lock::support::{TIMEOUT, assert_busy, current_hold};
-use crate::support::until_queued;
+use crate::support::{client, client_without_push, until_queued};
 
 #[tokio::test]
 async fn hand_off_transfers_a_hold_without_freeing_it() {
@@ -66,7 +66,7 @@ async fn repeated_hand_offs_keep_the_lock() {
 async fn hand_off_is_adopted_at_most_once() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let one = client(&server).await;
+    let one = client_without_push(&server).await;
     let two = client(&server).await;
     let lock = two.lock("a").unwrap();
     let given = acquire_free(&one.lock("a").unwrap()).await.hand_off().unwrap();

@@ -3,16 +3,17 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use leasehold::{Client, Guard, LostReason, Outcome};
 use leasehold_testkit::{Admin, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::log::Log;
 use leasehold_tests::topology::beside_a;
-use leasehold_tests::{acquire_free, client, redis_only};
+use leasehold_tests::{acquire_free, redis_only};
 use tokio::time::Instant;
 
-use crate::lock::support::{LEASE, TIMEOUT};
-use crate::support::loss_reason;
+use crate::lock::support::TIMEOUT;
+use crate::support::{client, loss_reason};
 
 /// A lease that is renewed every 20 minutes.
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -122,34 +123,38 @@ async fn fault_f19_fault_f20_loss_is_reported_after_a_reconnect() {
 /// If the ACL denies tracking, the hold works as usual and the next renewal reports a loss.
 #[tokio::test]
 async fn loss_without_tracking_is_reported_at_the_next_renewal() {
+    /// Long enough that the hold survives a pause of two seconds.
+    const LEASE: Duration = Duration::from_millis(4_500);
     redis_only!("needs an ACL");
-    let server = Server::dedicated().await;
-    let mut admin = server.admin().await;
+    let servers = [Server::dedicated().await, Server::dedicated().await, Server::dedicated().await];
     let log = Log::capture();
     // Redis 6 cannot deny a subcommand, but the client does not use tracking there.
-    let cases = ["-client|tracking", "-client|caching", "-subscribe"];
-    for denied in if server.version_number() >= (7, 0) { &cases[..] } else { &["+ping"] } {
-        assert_eq!(
-            admin.call(&["ACL", "SETUSER", server.user(), "+client|tracking", denied]).await.error(),
-            None
-        );
-        let client = client(&server).await;
+    let can_track = servers[0].version_number() >= (7, 0);
+    let cases = [&["-client|tracking"][..], &["-client|caching"], &["-client|caching", "-subscribe"]];
+    join_all(servers.iter().zip(cases).map(async |(server, denied)| {
+        let mut admin = server.admin().await;
+        if can_track {
+            let command = [&["ACL", "SETUSER", server.user()], denied].concat();
+            assert_eq!(admin.call(&command).await.error(), None);
+        }
+        let client = client(server).await;
         let guard = acquire_free(&client.lock("a").unwrap().renewed(LEASE).unwrap()).await;
         let first_deadline = Instant::now() + guard.remaining();
         eventually("the hold is renewed twice", TIMEOUT, async || {
             Instant::now() + guard.remaining() > first_deadline + LEASE / 2
         })
         .await;
-        assert!(guard.is_held(), "{denied}");
+        assert!(guard.is_held(), "{denied:?}");
         assert_eq!(tracked_keys(&mut admin).await, 0);
         admin.call(&["DEL", "t:a"]).await;
-        assert_eq!(loss_reason(&guard).await, LostReason::Gone, "{denied}");
-    }
+        assert_eq!(loss_reason(&guard).await, LostReason::Gone, "{denied:?}");
+    }))
+    .await;
     // A busy machine can delay a reply by a tenth of this lease, which has nothing to do with the ACL.
     let mut failures = log.containing("a renewal failed");
     failures.retain(|line| !line.contains("did not reply in time"));
     assert_eq!(failures, [""; 0]);
     // Without a subscription the client does not try to track keys.
-    let refusals = if server.version_number() >= (7, 0) { 2 } else { 0 };
+    let refusals = if can_track { 2 } else { 0 };
     assert_eq!(log.containing("cannot track keys").len(), refusals, "one line per client");
 }

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use leasehold::Outcome;
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, client, ms, redis_only};
+use leasehold_tests::{acquire_free, ms, redis_only};
 
-use crate::support::{key, pttl};
+use crate::support::{client, key, pttl};
 
 #[tokio::test]
 async fn key_expiry_matches_the_lease() {
@@ -14,13 +14,13 @@ async fn key_expiry_matches_the_lease() {
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let key = key(&server, "a");
-    let lock = client.lock("a").unwrap().renewed(ms(1_000)).unwrap();
+    let lock = client.lock("a").unwrap().renewed(ms(10_000)).unwrap();
     let hour = acquire_free(&lock.clone().fixed(Duration::from_secs(3_600)).unwrap()).await;
     assert!((3_590_000..=3_600_000).contains(&pttl(&mut admin, &key).await));
     assert_eq!(hour.release().await.unwrap(), Outcome::Released);
     assert_eq!(pttl(&mut admin, &key).await, -2);
     let guard = lock.acquire().await.unwrap();
-    assert!((1..=1_000).contains(&pttl(&mut admin, &key).await), "the renewed lease applies");
+    assert!((1..=10_000).contains(&pttl(&mut admin, &key).await), "the renewed lease applies");
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 

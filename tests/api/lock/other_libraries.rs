@@ -9,11 +9,13 @@ use leasehold::{Client, ErrorKind, Holder, Outcome, QuorumClient};
 use leasehold_fencing::Issuer;
 use leasehold_testkit::{Admin, Server, eventually};
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
-use leasehold_tests::{acquire_free, client, client_with_push, client_without_push, ms, redis_only};
+use leasehold_tests::{acquire_free, ms, redis_only};
 use tokio::time::timeout;
 
 use crate::lock::support::{TIMEOUT, assert_busy};
-use crate::support::{key, pttl, side_key, until_queued};
+use crate::support::{
+    COMMAND_TIMEOUT, client, client_with_push, client_without_push, key, pttl, side_key, until_queued,
+};
 
 #[tokio::test]
 async fn set_nx_lock_is_busy_and_is_waited_for() {
@@ -61,7 +63,8 @@ async fn expect_wake_up(waiter: &mut Admin, cause: &str) {
 
 /// The restricted test user may not publish to Redisson's channels.
 async fn unrestricted_client(server: &Server) -> Client {
-    Client::builder(&server.admin_url()).prefix(server.prefix()).connect().await.unwrap()
+    let builder = Client::builder(&server.admin_url()).prefix(server.prefix());
+    builder.command_timeout(COMMAND_TIMEOUT).connect().await.unwrap()
 }
 
 #[tokio::test]
@@ -184,7 +187,12 @@ async fn redisson_option_uses_a_counter_that_never_expires() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let counter = format!("redisson_lock_token:{{{}}}", key(&server, "a"));
-    let builder = || Client::builder(&server.admin_url()).prefix(server.prefix()).redisson();
+    let builder = || {
+        Client::builder(&server.admin_url())
+            .prefix(server.prefix())
+            .command_timeout(COMMAND_TIMEOUT)
+            .redisson()
+    };
     let plain = builder().plain_tokens().connect().await.unwrap();
     admin.call(&["SET", &counter, "7"]).await;
     let guard = acquire_free(&plain.lock("a").unwrap()).await;

@@ -2,15 +2,16 @@
 
 use leasehold::{ErrorKind, Outcome};
 use leasehold_testkit::{Server, stats};
-use leasehold_tests::{acquire_free, client, ms};
+use leasehold_tests::{acquire_free, ms};
 
 use crate::lock::support::{TIMEOUT, assert_busy};
+use crate::support::{client, client_without_push};
 
 #[tokio::test]
 async fn reentry_sends_no_command_and_a_scope_covers_only_its_hold() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let one = client(&server).await;
+    let one = client_without_push(&server).await;
     let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let token = guard.token();

@@ -5,8 +5,10 @@ use std::time::Duration;
 use leasehold::{Client, ClientBuilder, Error, ErrorKind, Outcome};
 use leasehold_testkit::{Admin, Relay, Server, Stats, stats};
 use leasehold_tests::topology::until_quiet;
-use leasehold_tests::{acquire_free, client, client_builder, ms, redis_only};
+use leasehold_tests::{acquire_free, ms, redis_only};
 use tokio::time::Instant;
+
+use crate::support::{client, client_builder, client_without_push};
 
 /// Commands that the client's connections may send in the background, including those that are still opening.
 const BACKGROUND: [&str; 6] = ["ping", "info", "auth", "acl|whoami", "client|id", "client|setname"];
@@ -52,7 +54,7 @@ async fn invalid_names_are_rejected_before_any_command() {
 async fn invalid_durations_and_labels_are_rejected_before_any_command() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let client = client(&server).await;
+    let client = client_without_push(&server).await;
     let lock = client.lock("a").unwrap();
     let guard = acquire_free(&lock).await;
     until_quiet(&mut admin).await;

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use leasehold::{ErrorKind, Held, Outcome, Slot, Start};
 use leasehold_testkit::Server;
-use leasehold_tests::{Limited, acquire_free, client, client_builder, ms};
+use leasehold_tests::{Limited, acquire_free, ms};
 
 use super::support::{already_done, close, expect_open, fail, must_not_run, named, ran, status};
-use crate::support::{TIMEOUT, until_queued, within};
+use crate::support::{TIMEOUT, client, client_builder, until_queued, within};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -63,8 +63,15 @@ async fn a_panic_and_a_lost_lock_each_use_an_attempt() {
     let panicking = lock.clone();
     let own = slot.clone();
     assert!(tokio::spawn(async move { panicking.once(&own, must_not_run).await }).await.is_err());
-    let limited = lock.clone().max_hold(ms(500)).unwrap();
-    let error = limited.once(&slot, |_| pending::<Result<(), ()>>()).await.unwrap_err();
+    let loses_the_lock = async |held: Held| {
+        assert_eq!(
+            lock.force_release(&lock.inspect().await.unwrap()).await.unwrap(),
+            leasehold::Evicted::Freed
+        );
+        drop(held.confirm().await);
+        pending::<Result<(), ()>>().await
+    };
+    let error = lock.once(&slot, loses_the_lock).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Lost);
 
     let failure = status(&lock).await.last_failure().cloned().unwrap();

@@ -5,6 +5,7 @@ use leasehold_testkit::{Fault, Proxy, Server};
 use leasehold_tests::{builder_through, ms, redis_only};
 
 use super::support::{close, named, ran};
+use crate::support::COMMAND_TIMEOUT;
 
 /// Applies `faults` to the next requests that write to the slot `x`, which have its ID as an argument.
 fn inject<const N: usize>(proxy: &Proxy, faults: [Fault; N]) {
@@ -19,8 +20,8 @@ async fn a_repeated_request_counts_one_attempt() {
     redis_only!("injects network faults");
     let server = Server::start().await;
     let proxy = Proxy::to(&server);
-    let client =
-        builder_through(proxy.detour(), &server).retry(ms(5), ms(20), ms(1)).connect().await.unwrap();
+    let builder = builder_through(proxy.detour(), &server).command_timeout(COMMAND_TIMEOUT);
+    let client = builder.retry(ms(5), ms(20), ms(1)).connect().await.unwrap();
     let lock = client.lock("report").unwrap();
     close(&lock, &named("load the scripts")).await;
     inject(&proxy, [Fault::ReplyLost, Fault::ReplyLost, Fault::Duplicated]);
@@ -34,8 +35,8 @@ async fn the_record_is_retried_while_the_hold_lasts() {
     redis_only!("injects network faults");
     let server = Server::start().await;
     let proxy = Proxy::to(&server);
-    let client =
-        builder_through(proxy.detour(), &server).retry(ms(5), ms(20), ms(1)).connect().await.unwrap();
+    let builder = builder_through(proxy.detour(), &server).command_timeout(COMMAND_TIMEOUT);
+    let client = builder.retry(ms(5), ms(20), ms(1)).connect().await.unwrap();
     let lock = client.lock("report").unwrap();
     close(&lock, &named("load the scripts")).await;
     // More than the three attempts of other requests.

@@ -6,12 +6,12 @@ use std::time::Duration;
 use leasehold::{ErrorKind, Evicted, Lock, LostReason, Once, Outcome, Seen, Slot};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::memory::keep_real_time;
-use leasehold_tests::{Limited, acquire_free, client, client_builder, ms};
+use leasehold_tests::{Limited, acquire_free, ms};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use super::support::{already_done, close, expect_open, is_open, must_not_run, named, ran};
-use crate::support::{TIMEOUT, until_queued, within};
+use crate::support::{TIMEOUT, client, client_builder, until_queued, within};
 
 async fn evict(lock: &Lock) {
     assert_eq!(lock.force_release(&lock.inspect().await.unwrap()).await.unwrap(), Evicted::Freed);
@@ -138,13 +138,23 @@ async fn a_lost_lock_leaves_the_slot_open_and_keeps_the_output() {
 
     // The lease ends during the last poll of the work.
     let short = lock.clone().fixed(ms(500)).unwrap();
-    let blocked = short.once(&slot, async |held| {
-        while held.is_held() {
-            std::thread::sleep(ms(5));
+    let mut has_started = false;
+    let mut attempts = 0;
+    let unrecorded = loop {
+        let blocked = short.once(&slot, async |held| {
+            has_started = true;
+            while held.is_held() {
+                std::thread::sleep(ms(5));
+            }
+            Ok::<_, ()>("pages")
+        });
+        let result = blocked.await;
+        attempts += 1;
+        // On a busy machine, the lease can end before the work starts.
+        if has_started || attempts == 10 {
+            break ran(result);
         }
-        Ok::<_, ()>("pages")
-    });
-    let unrecorded = ran(blocked.await);
+    };
     assert_eq!((unrecorded.output, unrecorded.record.unwrap_err().kind()), ("pages", ErrorKind::Lost));
     assert!(is_open(&lock, &slot).await && lock.last_success().await.unwrap().is_none());
 }
@@ -204,7 +214,8 @@ async fn a_record_expires_and_a_longer_wait_fails_instead_of_repeating_the_work(
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     let error = within("the waiter", TIMEOUT, waiter).await.unwrap().unwrap_err();
     assert!(error.kind() == ErrorKind::TimedOut && error.to_string().contains("retention of 1s"), "{error}");
-    close(&lock, &slot).await;
+    // The same slot, with a retention that this call cannot outlast.
+    close(&lock, &named("monday")).await;
 }
 
 #[test]

@@ -6,9 +6,9 @@ use leasehold::Outcome;
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::child::Child;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{Limited, acquire_free, client, client_without_push, redis_only};
+use leasehold_tests::{Limited, acquire_free, redis_only};
 
-use crate::support::within;
+use crate::support::{client, client_without_push, retry_if_late, within};
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 const LEASE: Duration = Duration::from_secs(2);
@@ -72,7 +72,11 @@ async fn empty_queue_is_deleted_and_side_keys_expire() {
             assert!((1..=MAX_QUEUE_TTL).contains(&left), "{suffix} with {n} waiters: {left} ms");
         }
     }
-    assert!(two.lock("a").unwrap().max_wait(Duration::from_millis(100)).acquire().await.is_busy());
+    assert!(
+        retry_if_late(async || two.lock("a").unwrap().max_wait(Duration::from_millis(100)).acquire().await)
+            .await
+            .is_busy()
+    );
     for waiter in waiters {
         waiter.abort();
     }

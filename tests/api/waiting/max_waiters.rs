@@ -7,9 +7,9 @@ use leasehold_testkit::{Server, eventually, keys};
 use leasehold_tests::child::Child;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::is_memory;
-use leasehold_tests::{Limited, acquire_free, client, client_without_push, redis_only};
+use leasehold_tests::{Limited, acquire_free, redis_only};
 
-use crate::support::within;
+use crate::support::{client, client_with_push, client_without_push, within};
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 #[tokio::test]
@@ -17,7 +17,7 @@ async fn full_queue_fails_immediately_and_writes_nothing() {
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let one = client(&server).await;
-    let two = client(&server).await;
+    let two = client_with_push(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap().max_waiters(2).unwrap();
     let first = spawn_waiter(&mut inspector, "a", &lock, 1).await;

@@ -4,9 +4,9 @@ use leasehold::{ClientBuilder, Outcome};
 use leasehold_testkit::{ACL_RULE, Server};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::log::Log;
-use leasehold_tests::{acquire_free, client_builder, client_without_push, redis_only};
+use leasehold_tests::{acquire_free, redis_only};
 
-use crate::support::within;
+use crate::support::{client_builder, client_without_push, within};
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 /// Queues two waiters of one client under the ACL `rule`. Asserts that they are served in
@@ -21,6 +21,8 @@ async fn assert_served_in_order(rule: &str, configure: fn(ClientBuilder) -> Clie
     for n in 0..2 {
         waiters.push(spawn_waiter(&mut inspector, "a", &client.lock("a").unwrap(), n + 1).await);
     }
+    // Polling can serve the waiters before a slow push connection is refused.
+    log.wait_for_count("at intervals", warnings).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     for waiter in waiters {
         // Awaiting the waiters in order times out if a later one acquires first.

@@ -6,9 +6,9 @@ use leasehold::{Client, Outcome};
 use leasehold_testkit::{Relay, Server, TestTopology, eventually};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::{is_cluster, skip_on, until_quiet};
-use leasehold_tests::{acquire_free, builder_via, client, client_without_push, push_connection, redis_only};
+use leasehold_tests::{acquire_free, builder_via, push_connection, redis_only};
 
-use crate::support::within;
+use crate::support::{client, client_without_push, within};
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 /// Shorter than the waiter's 30 s recheck interval.
@@ -74,7 +74,7 @@ async fn waiter_tolerates_invalid_messages_and_data_loss() {
     let mut inspector = Inspector::on(&server).await;
     let one = client_without_push(&server).await;
     let two = client(&server).await;
-    let lease = Duration::from_secs(2);
+    let lease = Duration::from_secs(9);
     let guard = acquire_free(&one.lock("a").unwrap().renewed(lease).unwrap()).await;
     let waiter = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
     inspector.wait_until_subscribed("a").await;

@@ -7,7 +7,7 @@ use leasehold_tests::{Limited, acquire_free, ms, redis_only, time_out_in_queue};
 
 use crate::lock::large_values::support::{Monitor, Value, setup, setup_with_old_acl};
 use crate::lock::support::TIMEOUT;
-use crate::support::{pttl, side_key, until_queued};
+use crate::support::{pttl, retry_if_late, side_key, until_queued};
 
 #[tokio::test]
 async fn a_large_string_at_the_counter_is_neither_read_nor_changed() {
@@ -84,7 +84,7 @@ async fn a_large_hash_at_the_waiters_key_is_not_read() {
                 "semaphore" => {
                     let permits = client.semaphore(&name, 1).unwrap();
                     guards.push(permits.acquire().await.unwrap());
-                    assert!(permits.max_wait(ms(50)).acquire().await.is_busy());
+                    assert!(retry_if_late(async || permits.max_wait(ms(50)).acquire().await).await.is_busy());
                 }
                 _ => tokio::time::timeout(TIMEOUT, client.barrier(&name, 1).unwrap().wait())
                     .await
