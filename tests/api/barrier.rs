@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::own_process;
+use leasehold_tests::{client, own_process, retry_if_late};
 use tokio::task::JoinSet;
 
-use crate::support::{TIMEOUT, client, retry_if_late};
+use crate::support::TIMEOUT;
 
 #[tokio::test]
 async fn barrier_releases_when_all_parties_arrive() {

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use leasehold::{Election, ErrorKind, Leader, Leadership, LostReason, Outcome, Watch};
 use leasehold_testkit::{Server, eventually, keys};
-use leasehold_tests::{Limited, acquire_free, ms, redis_only};
+use leasehold_tests::{Limited, acquire_free, client, ms, redis_only, retry_if_late};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use crate::support::{client, idle_client, retry_if_late, until_queued, within};
+use crate::support::{idle_client, until_queued, within};
 use crate::watch::{SOON, assert_silent, next};
 
 async fn election(server: &Server) -> Election {

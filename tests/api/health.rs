@@ -3,9 +3,9 @@
 use leasehold::ErrorKind;
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, redis_only};
+use leasehold_tests::{acquire_free, client, client_with_push, client_without_push, redis_only};
 
-use crate::support::{TIMEOUT, client, client_with_push, client_without_push};
+use crate::support::TIMEOUT;
 
 #[tokio::test]
 async fn health_reports_a_working_client_and_writes_nothing() {

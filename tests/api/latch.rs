@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use leasehold_testkit::{Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::own_process;
+use leasehold_tests::{client, client_builder, client_with_push, own_process, retry_if_late};
 use tokio::task::JoinSet;
 
-use crate::support::{TIMEOUT, client, client_builder, client_with_push, retry_if_late};
+use crate::support::TIMEOUT;
 
 #[tokio::test]
 async fn latch_closes_counts_down_and_reopens() {

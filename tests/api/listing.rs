@@ -4,9 +4,9 @@ use leasehold::{Client, Contents, ErrorKind, Kind, Listing, SeenWaiter, Slot};
 use leasehold_testkit::{ACL_RULE, Server, TestTopology};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::{is_memory, skip_on};
-use leasehold_tests::{acquire_free, ms, redis_only};
+use leasehold_tests::{acquire_free, client, ms, redis_only};
 
-use crate::support::{client, key};
+use crate::support::key;
 
 /// Starts a server that allows `SCAN`.
 async fn scannable() -> Option<Server> {

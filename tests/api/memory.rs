@@ -6,11 +6,11 @@ use leasehold::memory::Store;
 use leasehold::{Client, ErrorKind, Guard, HoldState, Lock, LostReason, Once, Outcome, Slot};
 use leasehold_testkit::Server;
 use leasehold_tests::kinds::{KINDS, Kind};
-use leasehold_tests::{Limited, acquire_free, current_thread_runtime, ms, redis_only};
+use leasehold_tests::{Limited, acquire_free, client, current_thread_runtime, ms, redis_only};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, advance, sleep};
 
-use crate::support::{TIMEOUT, client, within};
+use crate::support::{TIMEOUT, within};
 
 const SECOND: Duration = Duration::from_secs(1);
 const LEASE: Duration = Duration::from_secs(30);

@@ -7,10 +7,10 @@ use leasehold_testkit::{Server, eventually, stats};
 use leasehold_tests::child::Child;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::beside_a;
-use leasehold_tests::{Limited, acquire_free, own_process, redis_only};
+use leasehold_tests::{Limited, acquire_free, client, client_without_push, own_process, redis_only};
 use tokio::task::JoinSet;
 
-use crate::support::{TIMEOUT, client, client_without_push};
+use crate::support::TIMEOUT;
 
 #[tokio::test]
 async fn multi_acquires_all_or_none_in_one_command() {

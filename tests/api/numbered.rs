@@ -6,9 +6,9 @@ use leasehold_tests::inspector::Inspector;
 use leasehold_tests::rng::Rng;
 use leasehold_tests::store::Store;
 use leasehold_tests::topology::{skip_on, until_quiet};
-use leasehold_tests::{Limited, ms, own_process, redis_only};
+use leasehold_tests::{Limited, client, client_builder, ms, own_process, redis_only};
 
-use crate::support::{TIMEOUT, client, client_builder, key, side_key, within};
+use crate::support::{TIMEOUT, key, side_key, within};
 
 fn permits(client: &Client, size: u32) -> NumberedPermits {
     client.numbered_permits("a", size).unwrap()

@@ -5,9 +5,9 @@ use leasehold::{Client, Error, Guard, Kind, Permit, Seen, SeenHold};
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{ms, redis_only};
+use leasehold_tests::{client, ms, redis_only};
 
-use crate::support::{TIMEOUT, client, key};
+use crate::support::{TIMEOUT, key};
 
 const KINDS: [Kind; 4] = [Kind::Lock, Kind::RwLock, Kind::Semaphore, Kind::NumberedPermits];
 

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use leasehold::{Error, HoldOptions, Outcome, Seen};
 use leasehold_testkit::Server;
-use leasehold_tests::{Limited, acquire_free, ms};
+use leasehold_tests::{Limited, acquire_free, client, ms, retry_if_late};
 
-use crate::support::{client, retry_if_late, until_queued};
+use crate::support::until_queued;
 
 const LEASE: Duration = Duration::from_secs(77);
 const HOUR: Duration = Duration::from_secs(3_600);

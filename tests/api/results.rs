@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use leasehold::{Error, ErrorKind, Evicted, Held, Kind, Lock, LostReason, Refused, Slot};
 use leasehold_testkit::Server;
-use leasehold_tests::{Limited, acquire_free, ms};
+use leasehold_tests::{Limited, acquire_free, client, ms, retry_if_late};
 
-use crate::support::{TIMEOUT, client, retry_if_late, until_queued};
+use crate::support::{TIMEOUT, until_queued};
 
 #[derive(Debug, thiserror::Error)]
 enum AppError {

@@ -4,10 +4,10 @@ use std::future::pending;
 
 use leasehold::{Election, ErrorKind, Held, HoldState, Lock, LostReason, Once, Outcome, Slot, StopOutcome};
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, redis_only};
+use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
 use tokio::sync::mpsc;
 
-use crate::support::{TIMEOUT, client, client_without_push, key, until_queued, within};
+use crate::support::{TIMEOUT, key, until_queued, within};
 
 async fn ask(lock: &Lock, reason: &str) -> StopOutcome {
     lock.request_stop(&lock.inspect().await.unwrap(), reason).await.unwrap()

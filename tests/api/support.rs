@@ -4,51 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use leasehold::{Client, ClientBuilder, Error, Held, Lock, LostReason, Outcome, RwLock, SeenHold, Semaphore};
+use leasehold::{Client, Held, Lock, LostReason, Outcome, RwLock, SeenHold, Semaphore};
 use leasehold_testkit::{Admin, Server, eventually, scale_timeout};
-use leasehold_tests::{acquire_free, until_push_works};
+use leasehold_tests::{acquire_free, client_builder};
 
 /// The default time limit, far longer than any operation takes. Modules that must tell a release from the
 /// expiry of the default 30 s lease define a shorter one.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Replaces the default of 1 s, which a pause of a busy machine can exceed. The request would then be repeated, which
-/// changes a count of commands, and can turn the outcome of a release into `Unknown`.
-pub(crate) const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Like [`leasehold_tests::client_builder`], with [`COMMAND_TIMEOUT`].
-pub(crate) fn client_builder(server: &Server) -> ClientBuilder {
-    leasehold_tests::client_builder(server).command_timeout(COMMAND_TIMEOUT)
-}
-
-/// Like [`leasehold_tests::client`], with [`COMMAND_TIMEOUT`].
-pub(crate) async fn client(server: &Server) -> Client {
-    leasehold_tests::connect(client_builder(server), server).await
-}
-
-/// Like [`leasehold_tests::client_without_push`], with [`COMMAND_TIMEOUT`].
-pub(crate) async fn client_without_push(server: &Server) -> Client {
-    leasehold_tests::connect(client_builder(server).without_push(), server).await
-}
-
-/// Like [`leasehold_tests::client_with_push`], with [`COMMAND_TIMEOUT`].
-pub(crate) async fn client_with_push(server: &Server) -> Client {
-    let client = client(server).await;
-    until_push_works(&client).await;
-    client
-}
-
-/// Makes a call with a short time limit, up to ten times while it fails with a temporary error. Such a call waits
-/// for a reply only about 500 ms past its limit, whatever the command timeout is.
-pub(crate) async fn retry_if_late<T>(mut call: impl AsyncFnMut() -> Result<T, Error>) -> Result<T, Error> {
-    for _ in 1..10 {
-        match call().await {
-            Err(error) if error.is_temporary() => println!("repeating a call: {error}"),
-            result => return result,
-        }
-    }
-    call().await
-}
 
 /// Awaits `future`, and panics with `what` if it takes longer than `limit`.
 pub(crate) async fn within<T>(what: &str, limit: Duration, future: impl Future<Output = T>) -> T {

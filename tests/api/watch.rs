@@ -6,10 +6,12 @@ use futures_util::StreamExt;
 use leasehold::{Client, ErrorKind, Guard, Seen, Watch};
 use leasehold_testkit::{Server, eventually, stats};
 use leasehold_tests::topology::{SHARDED, skip_on};
-use leasehold_tests::{acquire_free, ms, redis_only, until_push_works};
+use leasehold_tests::{
+    acquire_free, client, client_builder, client_without_push, ms, redis_only, until_push_works,
+};
 use tokio::time::{sleep, timeout};
 
-use crate::support::{client, client_builder, client_without_push, idle_client, key, until_queued, within};
+use crate::support::{idle_client, key, until_queued, within};
 
 /// Shorter than the safety check, so that only a push or a poll can deliver a change in time.
 pub(crate) const SOON: Duration = Duration::from_secs(8);

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use leasehold::Outcome;
 use leasehold_testkit::Server;
-use leasehold_tests::Limited;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
+use leasehold_tests::{Limited, client, client_without_push, retry_if_late};
 
-use crate::support::{TIMEOUT, client, client_without_push, retry_if_late, within};
+use crate::support::{TIMEOUT, within};
 
 #[tokio::test]
 async fn every_kind_is_acquired_if_free_and_busy_without_queueing_otherwise() {

@@ -2,8 +2,7 @@
 //!
 //! - A client polls if its push connection takes more than 250 ms to open. Call `until_push_works` before a test depends on
 //!   a push, or counts commands or connections. Give a holder `without_push` if its early renewal would be counted.
-//! - An `api` test takes its clients from `tests/api/support.rs`, which gives them a longer command timeout, and wraps a
-//!   call with a short `max_wait` in `retry_if_late`.
+//! - Wrap a call with a short `max_wait` in `retry_if_late`.
 //! - Start a test with `own_process!()` if it depends on global state or is a load test.
 //! - Start an `api` test about Redis itself with `redis_only!("reason")`; see `tests/src/memory.rs`. The core's doctests
 //!   use the in-memory store, unless they need a server, a database or a signal.
@@ -26,11 +25,15 @@ pub mod topology;
 use std::time::Duration;
 
 use leasehold::memory::Store;
-use leasehold::{Busy, Client, ClientBuilder, Guard, Lock};
+use leasehold::{Busy, Client, ClientBuilder, Error, Guard, Lock};
 use leasehold_testkit::{Conn, Detour, Relay, Server, eventually};
 use tokio::runtime::{Builder, Runtime};
 
 pub use limited::{Limited, busy_as_none};
+
+/// Replaces the default of 1 s, which a pause of a busy machine can exceed. The request would then be repeated, which
+/// changes a count of commands, and can turn the outcome of a release into `Unknown`.
+pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Shorthand for [`Duration::from_millis`].
 #[must_use]
@@ -48,11 +51,12 @@ pub fn current_thread_runtime() -> Runtime {
     Builder::new_current_thread().enable_all().build().expect("cannot create a runtime")
 }
 
-/// Returns a client builder for `server`, with its restricted user and that user's key prefix.
+/// Returns a client builder for `server`, with its restricted user, that user's key prefix and [`COMMAND_TIMEOUT`].
 pub fn client_builder(server: &Server) -> ClientBuilder {
     memory::store_of(server)
         .map_or_else(|| Client::builder(&server.url()), Store::builder)
         .prefix(server.prefix())
+        .command_timeout(COMMAND_TIMEOUT)
 }
 
 /// Returns a client builder that connects to `server` through `relay`.
@@ -102,12 +106,7 @@ pub async fn client_with_push(server: &Server) -> Client {
     client
 }
 
-/// Connects a client to `server` with the options of `builder`.
-///
-/// # Panics
-///
-/// If the connection fails.
-pub async fn connect(builder: ClientBuilder, server: &Server) -> Client {
+async fn connect(builder: ClientBuilder, server: &Server) -> Client {
     let client = builder.connect().await.unwrap_or_else(|error| panic!("{error}"));
     server.outdate_slot_maps().await;
     client
@@ -145,6 +144,22 @@ pub async fn acquire_free(lock: &Lock) -> Guard {
         attempt => attempt,
     };
     attempt.unwrap_or_else(|error| panic!("{error}"))
+}
+
+/// Makes a call with a short time limit. Such a call waits for a reply only about 500 ms past its limit, whatever the
+/// command timeout is, so it is repeated after a temporary error.
+///
+/// # Errors
+///
+/// Returns the first permanent error, or the tenth temporary one.
+pub async fn retry_if_late<T>(mut call: impl AsyncFnMut() -> Result<T, Error>) -> Result<T, Error> {
+    for _ in 1..10 {
+        match call().await {
+            Err(error) if error.is_temporary() => println!("repeating a call: {error}"),
+            result => return result,
+        }
+    }
+    call().await
 }
 
 /// Joins the queue of a held lock and lets the wait time out. Retries with longer timeouts if the machine is

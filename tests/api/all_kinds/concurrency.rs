@@ -8,10 +8,8 @@ use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::kinds::{Kind, PERMITS};
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{Limited, own_process};
+use leasehold_tests::{Limited, client, own_process};
 use tokio::task::JoinSet;
-
-use crate::support::client;
 
 /// The share of the name that is in use, and a counter that only exclusive holders update.
 #[derive(Default)]

@@ -5,10 +5,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use leasehold_testkit::Server;
+use leasehold_tests::client_with_push;
 use leasehold_tests::kinds::{Handle, Kind};
 use tokio::task::JoinSet;
 
-use crate::support::{TIMEOUT, client_with_push};
+use crate::support::TIMEOUT;
 
 /// Records the request number and the fencing token of every acquire.
 #[derive(Clone, Default)]

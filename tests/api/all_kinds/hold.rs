@@ -6,10 +6,10 @@ use leasehold::{ErrorKind, Evicted, HoldState, Outcome, Remaining};
 use leasehold_testkit::eventually;
 use leasehold_tests::kinds::Handle;
 use leasehold_tests::topology::is_memory;
-use leasehold_tests::{Limited, ms};
+use leasehold_tests::{Limited, client, ms};
 
 use crate::all_kinds::support::{Fixture, for_each_kind, tokens};
-use crate::support::{TIMEOUT, client, within};
+use crate::support::{TIMEOUT, within};
 
 #[tokio::test]
 async fn every_kind_acquires_excludes_and_releases() {

@@ -4,10 +4,8 @@ use std::collections::BTreeMap;
 
 use leasehold_testkit::Server;
 use leasehold_tests::kinds::KINDS;
-use leasehold_tests::{Limited, current_thread_runtime};
+use leasehold_tests::{Limited, client, current_thread_runtime};
 use metrics_util::debugging::{DebugValue, DebuggingRecorder};
-
-use crate::support::client;
 
 /// Counts by class, then by metric name and outcome.
 type Counts = BTreeMap<String, BTreeMap<String, u32>>;

@@ -2,10 +2,8 @@
 
 use leasehold::{Client, Error, ErrorKind, Guard, Permit};
 use leasehold_testkit::{Server, keys};
-use leasehold_tests::busy_as_none;
 use leasehold_tests::kinds::KINDS;
-
-use crate::support::client;
+use leasehold_tests::{busy_as_none, client};
 
 const PRIMITIVES: [(&str, &str); 6] = [
     ("lock", "a lock"),

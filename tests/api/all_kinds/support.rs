@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use leasehold::{Client, Remaining};
 use leasehold_testkit::Server;
+use leasehold_tests::client;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::{Handle, Hold, KINDS, Kind};
 
-use crate::support::{TIMEOUT, client};
+use crate::support::TIMEOUT;
 
 /// A server and two clients that use the name `a` as one kind.
 pub(crate) struct Fixture {

@@ -7,11 +7,11 @@ use leasehold_testkit::{Server, Stats, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
 use leasehold_tests::topology::{is_cluster, until_quiet};
-use leasehold_tests::{Limited, redis_only, until_push_works};
+use leasehold_tests::{Limited, client_builder, redis_only, retry_if_late, until_push_works};
 use tokio::time::Instant;
 
 use crate::all_kinds::support::{Fixture, for_each_kind};
-use crate::support::{TIMEOUT, client_builder, idle_client, retry_if_late, within};
+use crate::support::{TIMEOUT, idle_client, within};
 
 #[tokio::test]
 async fn timed_out_wait_leaves_the_queue() {

@@ -8,10 +8,10 @@ use leasehold::{Client, Lock, Outcome};
 use leasehold_testkit::Server;
 use leasehold_tests::cancel::{CancelPoint, Sweep, poll_up_to};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{Limited, acquire_free};
+use leasehold_tests::{Limited, acquire_free, client, client_without_push};
 
 use crate::cancel::support::{TIMEOUT, until_tasks_at_most};
-use crate::support::{client, client_without_push, task_count};
+use crate::support::task_count;
 
 #[derive(Clone, Copy, Debug)]
 enum Call {

@@ -7,10 +7,10 @@ use leasehold_testkit::{Server, eventually};
 use leasehold_tests::cancel::{CancelPoint, poll_up_to};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::until_quiet;
-use leasehold_tests::{acquire_free, redis_only};
+use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
 
 use crate::cancel::support::{TIMEOUT, until_tasks_at_most};
-use crate::support::{client, client_without_push, task_count};
+use crate::support::task_count;
 
 #[tokio::test]
 async fn close_leaves_no_subscription_connection_or_task() {

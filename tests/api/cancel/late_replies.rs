@@ -3,9 +3,7 @@
 use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::cancel::{CancelPoint, poll_up_to};
-use leasehold_tests::{acquire_free, own_process};
-
-use crate::support::client;
+use leasehold_tests::{acquire_free, client, own_process};
 
 /// Each call receives its own reply, although the calls before it were cancelled.
 #[tokio::test]

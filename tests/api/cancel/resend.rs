@@ -3,9 +3,9 @@
 use leasehold::{Client, Outcome};
 use leasehold_testkit::{Fault, Proxy, Server};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{builder_through, redis_only};
+use leasehold_tests::{COMMAND_TIMEOUT, builder_through, redis_only};
 
-use crate::support::{COMMAND_TIMEOUT, load_scripts};
+use crate::support::load_scripts;
 
 /// Connects a client through a proxy and loads the scripts, so that each later call is one request.
 async fn client_with_proxy(server: &Server) -> (Proxy, Client) {

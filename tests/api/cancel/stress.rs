@@ -7,11 +7,11 @@ use leasehold::{Client, Error, ErrorKind, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{busy_as_none, own_process, redis_only};
+use leasehold_tests::{busy_as_none, client, own_process, redis_only};
 use tokio::task::JoinSet;
 
 use crate::cancel::support::{TIMEOUT, until_tasks_at_most};
-use crate::support::{client, task_count};
+use crate::support::task_count;
 
 /// Which connections the test kills.
 #[derive(Clone, Copy, PartialEq)]

@@ -5,10 +5,10 @@ use std::time::Duration;
 use leasehold::{ErrorKind, Outcome};
 use leasehold_testkit::{Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, ms, redis_only};
+use leasehold_tests::{acquire_free, client, client_builder, client_without_push, ms, redis_only};
 
 use crate::lock::support::{TIMEOUT, assert_busy};
-use crate::support::{client, client_builder, client_without_push, load_scripts_on_every_node, until_queued};
+use crate::support::{load_scripts_on_every_node, until_queued};
 
 #[tokio::test]
 async fn acquire_fails_when_the_server_is_down() {

@@ -2,11 +2,11 @@
 
 use leasehold::{Evicted, Guard, Lock};
 use leasehold_testkit::{Admin, Server};
-use leasehold_tests::{acquire_free, own_process, redis_only};
+use leasehold_tests::{acquire_free, client_builder, own_process, redis_only};
 use tokio::task::JoinSet;
 
 use crate::lock::support::current_hold;
-use crate::support::{TIMEOUT, client_builder, until_queued};
+use crate::support::{TIMEOUT, until_queued};
 
 async fn assert_anonymous(admin: &mut Admin, lock: &Lock, guard: &Guard) {
     assert_eq!(admin.call(&["HEXISTS", lock.name(), "who"]).await.int(), 0);

@@ -6,10 +6,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use leasehold::Outcome;
 use leasehold_testkit::{Server, stats};
 use leasehold_tests::topology::is_sharded;
-use leasehold_tests::{Limited, own_process, redis_only};
+use leasehold_tests::{Limited, client, own_process, redis_only};
 use tokio::task::JoinSet;
-
-use crate::support::client;
 
 const TASKS: usize = 256;
 const ROUNDS: usize = 8;

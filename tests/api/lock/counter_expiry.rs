@@ -7,10 +7,10 @@ use leasehold::{Guard, Lock, Outcome};
 use leasehold_fencing::{Reissue, Token};
 use leasehold_testkit::{Admin, Server, keys};
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
-use leasehold_tests::{acquire_free, own_process, redis_only};
+use leasehold_tests::{acquire_free, client, client_builder, own_process, redis_only};
 
 use crate::lock::support::{counter_key, quorum_client};
-use crate::support::{client, client_builder, exists, pttl, until_queued};
+use crate::support::{exists, pttl, until_queued};
 
 const MINUTE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(3_600);

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use leasehold::{ErrorKind, LostReason, Outcome};
 use leasehold_testkit::Server;
-use leasehold_tests::{Limited, acquire_free, ms};
+use leasehold_tests::{Limited, acquire_free, client, client_without_push, ms};
 use tokio::task::JoinSet;
 
 use crate::lock::support::{TIMEOUT, record};
-use crate::support::{client, client_without_push, exists, key, pttl};
+use crate::support::{exists, key, pttl};
 
 #[tokio::test]
 async fn one_of_twenty_concurrent_tries_wins() {

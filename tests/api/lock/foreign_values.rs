@@ -3,10 +3,10 @@
 
 use leasehold::{ErrorKind, Evicted, Holder, Outcome, Remaining, Seen};
 use leasehold_testkit::{Admin, Server, eventually, keys};
-use leasehold_tests::{Limited, acquire_free, ms, redis_only};
+use leasehold_tests::{Limited, acquire_free, client, ms, redis_only, retry_if_late};
 
 use crate::lock::support::{TIMEOUT, record};
-use crate::support::{client, exists, key, pttl, retry_if_late, side_key, until_queued};
+use crate::support::{exists, key, pttl, side_key, until_queued};
 
 /// Returns each Redis type that a lock cannot have, with a command that creates it at `key`.
 fn non_lock_values(key: &str) -> Vec<(&'static str, Vec<String>)> {

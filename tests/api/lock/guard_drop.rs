@@ -8,11 +8,11 @@ use leasehold::{Client, Guard, Outcome};
 use leasehold_testkit::{Admin, Server, eventually};
 use leasehold_tests::memory::keep_real_time;
 use leasehold_tests::topology::is_memory;
-use leasehold_tests::{acquire_free, current_thread_runtime};
+use leasehold_tests::{acquire_free, client, current_thread_runtime};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::lock::support::{LEASE, TIMEOUT};
-use crate::support::{client, exists, task_count};
+use crate::support::{exists, task_count};
 
 const LONG_LEASE: Duration = Duration::from_secs(30);
 

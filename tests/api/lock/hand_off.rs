@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use leasehold::{ErrorKind, HandOff, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, stats};
-use leasehold_tests::acquire_free;
+use leasehold_tests::{acquire_free, client, client_without_push};
 
 use crate::lock::support::{TIMEOUT, assert_busy, current_hold};
-use crate::support::{client, client_without_push, until_queued};
+use crate::support::until_queued;
 
 #[tokio::test]
 async fn hand_off_transfers_a_hold_without_freeing_it() {

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use leasehold::{Holder, Outcome, Remaining, Seen};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{acquire_free, redis_only, time_out_in_queue};
+use leasehold_tests::{acquire_free, client, client_builder, redis_only, time_out_in_queue};
 
 use crate::lock::support::{TIMEOUT, assert_busy, current_hold};
-use crate::support::{client, client_builder, key, pttl, until_queued};
+use crate::support::{key, pttl, until_queued};
 
 #[tokio::test]
 async fn inspect_counts_the_waiters() {

@@ -9,11 +9,11 @@ use leasehold_testkit::{Admin, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::log::Log;
 use leasehold_tests::topology::beside_a;
-use leasehold_tests::{acquire_free, redis_only};
+use leasehold_tests::{acquire_free, client, redis_only};
 use tokio::time::Instant;
 
 use crate::lock::support::TIMEOUT;
-use crate::support::{client, loss_reason};
+use crate::support::loss_reason;
 
 /// A lease that is renewed every 20 minutes.
 const HOUR: Duration = Duration::from_secs(3_600);

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use leasehold::Outcome;
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, ms, redis_only};
+use leasehold_tests::{acquire_free, client, ms, redis_only};
 
-use crate::support::{client, key, pttl};
+use crate::support::{key, pttl};
 
 #[tokio::test]
 async fn key_expiry_matches_the_lease() {

@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use leasehold::{Evicted, Holder, Outcome, Remaining, Seen};
 use leasehold_testkit::Server;
-use leasehold_tests::acquire_free;
+use leasehold_tests::{acquire_free, client, client_builder};
 
 use crate::lock::support::assert_busy;
-use crate::support::{client, client_builder};
 
 #[tokio::test]
 async fn early_release_leaves_the_lock_resting() {

@@ -9,13 +9,13 @@ use leasehold::{Client, ErrorKind, Holder, Outcome, QuorumClient};
 use leasehold_fencing::Issuer;
 use leasehold_testkit::{Admin, Server, eventually};
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
-use leasehold_tests::{acquire_free, ms, redis_only};
+use leasehold_tests::{
+    COMMAND_TIMEOUT, acquire_free, client, client_with_push, client_without_push, ms, redis_only,
+};
 use tokio::time::timeout;
 
 use crate::lock::support::{TIMEOUT, assert_busy};
-use crate::support::{
-    COMMAND_TIMEOUT, client, client_with_push, client_without_push, key, pttl, side_key, until_queued,
-};
+use crate::support::{key, pttl, side_key, until_queued};
 
 #[tokio::test]
 async fn set_nx_lock_is_busy_and_is_waited_for() {

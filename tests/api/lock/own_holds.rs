@@ -5,9 +5,9 @@ use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::{KINDS, Kind};
 use leasehold_tests::log::Log;
-use leasehold_tests::{Limited, acquire_free, ms, time_out_in_queue};
+use leasehold_tests::{Limited, acquire_free, client, ms, time_out_in_queue};
 
-use crate::support::{TIMEOUT, client, within};
+use crate::support::{TIMEOUT, within};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_try_after_a_drop_acquires() {

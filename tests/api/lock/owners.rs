@@ -8,11 +8,13 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use leasehold::{Attempt, Client, ErrorKind, Guard, Held, LostReason, Outcome, Owner};
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, current_thread_runtime, ms, own_process, slow_on_memory, test_size};
+use leasehold_tests::{
+    acquire_free, client, client_builder, current_thread_runtime, ms, own_process, slow_on_memory, test_size,
+};
 use tokio::task::JoinSet;
 
 use crate::lock::support::{assert_busy, until_free};
-use crate::support::{client, client_builder, loss_reason, until_queued};
+use crate::support::{loss_reason, until_queued};
 
 /// Detects whether `T` is `Clone` without a compile error: the inherent constant takes precedence over the
 /// trait's if its bound is met.

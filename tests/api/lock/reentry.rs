@@ -2,10 +2,9 @@
 
 use leasehold::{ErrorKind, Outcome};
 use leasehold_testkit::{Server, stats};
-use leasehold_tests::{acquire_free, ms};
+use leasehold_tests::{acquire_free, client, client_without_push, ms};
 
 use crate::lock::support::{TIMEOUT, assert_busy};
-use crate::support::{client, client_without_push};
 
 #[tokio::test]
 async fn reentry_sends_no_command_and_a_scope_covers_only_its_hold() {

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::Limited;
+use leasehold_tests::{Limited, client};
 
 use crate::lock::support::TIMEOUT;
-use crate::support::{DropFlag, client, exists};
+use crate::support::{DropFlag, exists};
 
 #[tokio::test]
 async fn run_releases_and_propagates_a_panic() {

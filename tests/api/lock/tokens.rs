@@ -5,10 +5,10 @@ use std::time::Duration;
 use leasehold::{Evicted, Outcome};
 use leasehold_testkit::Server;
 use leasehold_tests::topology::is_memory;
-use leasehold_tests::{acquire_free, ms, own_process, redis_only};
+use leasehold_tests::{acquire_free, client, client_builder, ms, own_process, redis_only};
 
 use crate::lock::support::{assert_busy, counter_key, current_hold, record};
-use crate::support::{client, client_builder, key};
+use crate::support::key;
 
 #[tokio::test]
 async fn tokens_increase_however_a_hold_ends() {

@@ -5,10 +5,8 @@ use std::time::Duration;
 use leasehold::{Client, ClientBuilder, Error, ErrorKind, Outcome};
 use leasehold_testkit::{Admin, Relay, Server, Stats, stats};
 use leasehold_tests::topology::until_quiet;
-use leasehold_tests::{acquire_free, ms, redis_only};
+use leasehold_tests::{acquire_free, client, client_builder, client_without_push, ms, redis_only};
 use tokio::time::Instant;
-
-use crate::support::{client, client_builder, client_without_push};
 
 /// Commands that the client's connections may send in the background, including those that are still opening.
 const BACKGROUND: [&str; 6] = ["ping", "info", "auth", "acl|whoami", "client|id", "client|setname"];

@@ -2,10 +2,10 @@
 
 use leasehold::Outcome;
 use leasehold_testkit::{Server, stats};
-use leasehold_tests::acquire_free;
+use leasehold_tests::{acquire_free, client};
 
 use crate::lock::support::{TIMEOUT, until_free};
-use crate::support::{client, until_queued};
+use crate::support::until_queued;
 
 #[tokio::test]
 async fn wait_until_free_does_not_delay_later_waiters() {

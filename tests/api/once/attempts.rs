@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use leasehold::{ErrorKind, Held, Outcome, Slot, Start};
 use leasehold_testkit::Server;
-use leasehold_tests::{Limited, acquire_free, ms};
+use leasehold_tests::{Limited, acquire_free, client, client_builder, ms};
 
 use super::support::{already_done, close, expect_open, fail, must_not_run, named, ran, status};
-use crate::support::{TIMEOUT, client, client_builder, until_queued, within};
+use crate::support::{TIMEOUT, until_queued, within};
 
 const HOUR: Duration = Duration::from_secs(3600);
 

@@ -6,10 +6,9 @@ use leasehold::memory::Store;
 use leasehold::{ErrorKind, Lock, Slot};
 use leasehold_testkit::{Clock, Server};
 use leasehold_tests::log::Log;
-use leasehold_tests::redis_only;
+use leasehold_tests::{client, redis_only};
 
 use super::support::{already_done, close, cron, expect_open, fail, must_not_run, named, status, time};
-use crate::support::client;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 

@@ -2,10 +2,9 @@
 
 use leasehold::Outcome;
 use leasehold_testkit::{Fault, Proxy, Server};
-use leasehold_tests::{builder_through, ms, redis_only};
+use leasehold_tests::{COMMAND_TIMEOUT, builder_through, ms, redis_only};
 
 use super::support::{close, named, ran};
-use crate::support::COMMAND_TIMEOUT;
 
 /// Applies `faults` to the next requests that write to the slot `x`, which have its ID as an argument.
 fn inject<const N: usize>(proxy: &Proxy, faults: [Fault; N]) {

@@ -2,9 +2,9 @@
 
 use leasehold::{ErrorKind, Held, Once};
 use leasehold_testkit::Server;
+use leasehold_tests::client;
 
 use super::support::{already_done, close, cron, fail, must_not_run, named, ran, status};
-use crate::support::client;
 
 #[tokio::test]
 async fn a_job_is_failed_from_a_failure_until_the_next_success() {

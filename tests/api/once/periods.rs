@@ -4,9 +4,9 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use leasehold::Slot;
 use leasehold_testkit::Server;
+use leasehold_tests::client;
 
 use super::support::{already_done, close, must_not_run};
-use crate::support::client;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 

@@ -9,12 +9,12 @@ use leasehold::{CancellationToken, Client, Error, ErrorKind, Scheduler, Slot, Sl
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::log::Log;
 use leasehold_tests::rng::Rng;
-use leasehold_tests::test_size;
+use leasehold_tests::{client, test_size};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use super::support::{cron, named, status, time};
-use crate::support::{TIMEOUT, client, within};
+use crate::support::{TIMEOUT, within};
 
 const MINUTE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(3600);

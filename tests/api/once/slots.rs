@@ -6,12 +6,12 @@ use std::time::Duration;
 use leasehold::{ErrorKind, Evicted, Lock, LostReason, Once, Outcome, Seen, Slot};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::memory::keep_real_time;
-use leasehold_tests::{Limited, acquire_free, ms};
+use leasehold_tests::{Limited, acquire_free, client, client_builder, ms};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use super::support::{already_done, close, expect_open, is_open, must_not_run, named, ran};
-use crate::support::{TIMEOUT, client, client_builder, until_queued, within};
+use crate::support::{TIMEOUT, until_queued, within};
 
 async fn evict(lock: &Lock) {
     assert_eq!(lock.force_release(&lock.inspect().await.unwrap()).await.unwrap(), Evicted::Freed);

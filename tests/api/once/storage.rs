@@ -5,10 +5,10 @@ use std::time::Duration;
 use leasehold::{Client, ErrorKind, Slot};
 use leasehold_testkit::{Server, keys, stats};
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
-use leasehold_tests::{acquire_free, redis_only};
+use leasehold_tests::{acquire_free, client, redis_only};
 
 use super::support::{already_done, close, cron, expect_open, is_open, must_not_run, named, time};
-use crate::support::{client, exists, pttl, side_key};
+use crate::support::{exists, pttl, side_key};
 
 const DAY_MS: i64 = 24 * 3_600_000;
 

@@ -2,9 +2,9 @@
 
 use leasehold::{ErrorKind, Guard, Outcome, RwLock};
 use leasehold_testkit::Server;
-use leasehold_tests::Limited;
+use leasehold_tests::{Limited, client};
 
-use crate::support::{TIMEOUT, client, until_queued};
+use crate::support::{TIMEOUT, until_queued};
 
 #[tokio::test]
 async fn readers_share_and_a_writer_excludes() {

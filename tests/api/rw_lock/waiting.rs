@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use leasehold::{Evicted, Outcome};
 use leasehold_testkit::{Server, stats};
+use leasehold_tests::client;
 use leasehold_tests::inspector::Inspector;
 use tokio::task::JoinSet;
 
-use crate::support::{TIMEOUT, client, idle_client, until_queued};
+use crate::support::{TIMEOUT, idle_client, until_queued};
 
 /// There are many more readers than one script grants. Each script sends one message per client, after a
 /// normal and after a forced release.

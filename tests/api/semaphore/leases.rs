@@ -3,9 +3,9 @@
 use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{Limited, redis_only};
+use leasehold_tests::{Limited, client, redis_only};
 
-use crate::support::{client, idle_client};
+use crate::support::idle_client;
 
 /// Expired holds are removed in batches, without any release.
 #[tokio::test]

@@ -2,9 +2,9 @@
 
 use leasehold::{ErrorKind, Outcome, SeenHold};
 use leasehold_testkit::Server;
-use leasehold_tests::Limited;
+use leasehold_tests::{Limited, client};
 
-use crate::support::{client, until_queued};
+use crate::support::until_queued;
 
 #[tokio::test]
 async fn permits_are_limited_to_the_size() {

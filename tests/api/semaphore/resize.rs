@@ -2,9 +2,9 @@
 
 use leasehold::Outcome;
 use leasehold_testkit::Server;
-use leasehold_tests::Limited;
+use leasehold_tests::{Limited, client};
 
-use crate::support::{TIMEOUT, client, until_queued};
+use crate::support::{TIMEOUT, until_queued};
 
 /// A size set by `resize` applies to all clients and persists while the semaphore is unused.
 #[tokio::test]

@@ -6,9 +6,9 @@ use leasehold::Outcome;
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::child::Child;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{Limited, acquire_free, redis_only};
+use leasehold_tests::{Limited, acquire_free, client, client_without_push, redis_only, retry_if_late};
 
-use crate::support::{client, client_without_push, retry_if_late, within};
+use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 const LEASE: Duration = Duration::from_secs(2);

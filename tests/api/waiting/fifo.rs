@@ -6,10 +6,10 @@ use std::time::Duration;
 use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{Limited, acquire_free, redis_only};
+use leasehold_tests::{Limited, acquire_free, client, redis_only};
 use tokio::task::JoinSet;
 
-use crate::support::{client, within};
+use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 /// Twenty waiters arrive from four clients in rotation. The first, the last and one between them are cancelled.

@@ -2,9 +2,8 @@
 
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, ms, redis_only};
+use leasehold_tests::{acquire_free, client_without_push, ms, redis_only};
 
-use crate::support::client_without_push;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 #[tokio::test]

@@ -7,9 +7,9 @@ use leasehold_testkit::{Server, eventually, keys};
 use leasehold_tests::child::Child;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::is_memory;
-use leasehold_tests::{Limited, acquire_free, redis_only};
+use leasehold_tests::{Limited, acquire_free, client, client_with_push, client_without_push, redis_only};
 
-use crate::support::{client, client_with_push, client_without_push, within};
+use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 #[tokio::test]

@@ -2,11 +2,11 @@
 
 use leasehold::LostReason;
 use leasehold_testkit::Server;
-use leasehold_tests::acquire_free;
 use leasehold_tests::inspector::Inspector;
+use leasehold_tests::{acquire_free, client};
 use tokio::task::JoinSet;
 
-use crate::support::{client, within};
+use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 /// The restart frees every lock and deletes every queue.

@@ -4,9 +4,9 @@ use leasehold::{ClientBuilder, Outcome};
 use leasehold_testkit::{ACL_RULE, Server};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::log::Log;
-use leasehold_tests::{acquire_free, redis_only};
+use leasehold_tests::{acquire_free, client_builder, client_without_push, redis_only};
 
-use crate::support::{client_builder, client_without_push, within};
+use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 /// Queues two waiters of one client under the ACL `rule`. Asserts that they are served in

@@ -3,9 +3,9 @@
 use leasehold::Outcome;
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, redis_only};
+use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
 
-use crate::support::{client, client_without_push, within};
+use crate::support::within;
 use crate::waiting::support::TIMEOUT;
 
 /// The server accepts no more connections, so the waiter queues without a push connection and polls.

@@ -6,9 +6,9 @@ use leasehold::{Client, Outcome};
 use leasehold_testkit::{Relay, Server, TestTopology, eventually};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::{is_cluster, skip_on, until_quiet};
-use leasehold_tests::{acquire_free, builder_via, push_connection, redis_only};
+use leasehold_tests::{acquire_free, builder_via, client, client_without_push, push_connection, redis_only};
 
-use crate::support::{client, client_without_push, within};
+use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 /// Shorter than the waiter's 30 s recheck interval.

@@ -4,13 +4,13 @@ use leasehold::{Evicted, Outcome, Seen};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::{Server, stats};
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
-use leasehold_tests::{acquire_free, redis_only};
+use leasehold_tests::{acquire_free, client_without_push, redis_only};
 
 use crate::lock::large_values::support::{
     LARGE, Monitor, VALUES, Value, setup, setup_with_old_acl, try_every_kind,
 };
 use crate::lock::support::quorum_client;
-use crate::support::{client_without_push, exists, key, side_key};
+use crate::support::{exists, key, side_key};
 
 #[tokio::test]
 async fn inspect_reads_a_bounded_part_of_a_large_value() {

@@ -3,11 +3,11 @@
 use leasehold::{Client, ErrorKind, Outcome};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::stats;
-use leasehold_tests::{Limited, acquire_free, ms, redis_only, time_out_in_queue};
+use leasehold_tests::{Limited, acquire_free, ms, redis_only, retry_if_late, time_out_in_queue};
 
 use crate::lock::large_values::support::{Monitor, Value, setup, setup_with_old_acl};
 use crate::lock::support::TIMEOUT;
-use crate::support::{pttl, retry_if_late, side_key, until_queued};
+use crate::support::{pttl, side_key, until_queued};
 
 #[tokio::test]
 async fn a_large_string_at_the_counter_is_neither_read_nor_changed() {

@@ -5,10 +5,8 @@
 
 use leasehold::Client;
 use leasehold_testkit::{Admin, Reply, Server};
-use leasehold_tests::ms;
 use leasehold_tests::topology::is_cluster;
-
-use crate::support::client;
+use leasehold_tests::{client, ms};
 
 /// The ACL rule documented for version 0.1.0. It allows no command that measures a value.
 const OLD_RULE: &str = "~<prefix>* ~{<prefix>* &<prefix>push:* \
