@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use fred::error::{Error, ErrorKind};
+use futures_util::future::join;
 use tokio::time::{sleep, timeout};
 
 use super::state::NodeState;
@@ -14,8 +15,10 @@ use crate::backend::redis::conn::Client;
 /// reply to that `PING`, which leaves one reply too many on the connection.
 pub(super) async fn subscribe(state: &NodeState, client: &Client, limit: Duration) -> Result<(), Error> {
     let subscribed = timeout(limit, client.subscribe(vec![state.encoder.channel()]));
-    subscribed.await.map_err(|_| Error::new(ErrorKind::Timeout, ""))??;
-    client.send("PING", Vec::new(), Some(limit)).await.map(drop)
+    // Both commands are queued at once, because fred discards a refusal that arrives before the `PING` is written.
+    let (subscribed, confirmed) = join(subscribed, client.send("PING", Vec::new(), Some(limit))).await;
+    subscribed.map_err(|_| Error::new(ErrorKind::Timeout, ""))??;
+    confirmed.map(drop)
 }
 
 /// Pings the server. A missing reply counts only once the server has replied on a command connection, because a new

@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::task::{Context, Waker};
 
-use leasehold_testkit::{Direction, Relay};
+use leasehold_testkit::{ACL_RULE, Direction, Relay};
 
 use super::*;
 use crate::backend::api::BackendErrorKind;
@@ -204,6 +204,25 @@ async fn a_client_polls_until_the_push_connection_is_accepted() {
     assert!(client.polls());
     relay.accept();
     eventually("the client subscribes", SOON, async || !client.polls()).await;
+}
+
+#[test]
+fn refused_subscription_is_noticed_on_a_busy_thread() {
+    // The runtime checks its sockets after every task, and a blocking task gives each reply time to arrive.
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().event_interval(1).build().unwrap();
+    runtime.block_on(async {
+        let server = TestServer::builder().acl(&format!("{ACL_RULE} -subscribe")).start().await;
+        let client = Client::new(&server).await;
+        tokio::spawn(async {
+            loop {
+                std::thread::sleep(Duration::from_millis(1));
+                tokio::task::yield_now().await;
+            }
+        });
+        client.ensure_subscribed().await;
+        assert!(client.polls());
+    });
 }
 
 #[tokio::test]
