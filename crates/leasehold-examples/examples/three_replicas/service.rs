@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{Client, ClientHolder, Error, Holder, Outcome, Token};
 
 /// How long a lock stays held after its holder dies. The default is 30 s; this is shorter to keep the example quick.
-const LEASE: Duration = Duration::from_millis(1_500);
+const LEASE: Duration = Duration::from_secs(3);
 
 /// Creates the one client of this process. Other clients see `label` as the name of the holder.
 pub(crate) async fn connect(url: &str, label: &str) -> Result<Client, Error> {
@@ -27,11 +27,11 @@ pub(crate) async fn daily_report(client: &Client) -> Result<(), Error> {
     let token = guard.token().sequence();
     log(token, "acquired lock:daily-report and writes the report");
 
-    // Five seconds of computation, more than three leases, without a single await. The library's background
+    // Seven seconds of computation, more than two leases, without a single await. The library's background
     // thread renews the lease for as long as the guard lives.
     let mut next_number = 2;
     for page in 1..=10 {
-        let primes = count_primes(&mut next_number, Duration::from_millis(500));
+        let primes = count_primes(&mut next_number, Duration::from_millis(700));
         if !guard.is_held() {
             log(token, "lost the lock and stops");
             return Ok(());
