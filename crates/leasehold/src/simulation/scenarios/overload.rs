@@ -152,21 +152,25 @@ fn any_limit_at_a_latch_or_barrier_is_no_error_on_a_healthy_server() {
     });
 }
 
-/// The process runs for a millisecond at a time, as when its runtime is saturated or a task blocks it.
+/// The process runs for a millisecond at a time, as when its runtime is saturated or a task blocks it. In a cluster, the
+/// first call also opens a connection, so no earlier reply extends its grace period.
 #[test]
 fn a_starved_client_does_not_report_a_healthy_server_as_late() {
-    Scene::run(Layout::Standalone, async |scene| {
-        scene.world.network().latency = 1..=1;
-        let peer = scene.peer("caller", scene.deployment.builder()).await;
-        let lock = peer.client().lock(NAME).unwrap().max_wait(ms(100));
-        let caller = peer.process.spawn(async move {
-            drop(lock.acquire().await.unwrap());
-            let _guard = lock.acquire().await.unwrap();
-            assert_eq!(lock.acquire().await.unwrap_err().kind(), ErrorKind::Busy);
+    for (layout, limit) in [(Layout::Standalone, ms(100)), (Layout::Cluster, Duration::ZERO)] {
+        Scene::run(layout, async |scene| {
+            scene.world.network().latency = 1..=1;
+            let peer = scene.peer("caller", scene.deployment.builder()).await;
+            let lock = peer.client().lock(NAME).unwrap().max_wait(limit);
+            let caller = peer.process.spawn(async move {
+                drop(lock.acquire().await.unwrap());
+                let _guard = lock.acquire().await.unwrap();
+                assert_eq!(lock.acquire().await.unwrap_err().kind(), ErrorKind::Busy);
+            });
+            while !caller.is_finished() {
+                sleep(ms(1)).await;
+                peer.process.pause_for(ms(700)).await;
+            }
+            caller.await.unwrap();
         });
-        while !caller.is_finished() {
-            sleep(ms(1)).await;
-            peer.process.pause_for(ms(700)).await;
-        }
-    });
+    }
 }
