@@ -128,6 +128,9 @@ pub use memory::{Memory, MemoryClaim};
 #[cfg(feature = "object-store")]
 pub use object::{FencedObject, ObjectFence, content_of};
 #[cfg(feature = "redis")]
+#[doc(hidden)]
+pub use redis::Transport;
+#[cfg(feature = "redis")]
 pub use redis::{FencedCommand, RedisClaim, RedisFence};
 #[allow(deprecated, reason = "released programs import it")]
 #[doc(hidden)]

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use fred::bytes::Bytes;
 use fred::error::Error;
 use fred::types::Value;
 
 use crate::lua;
-use crate::send::Sender;
 
 /// The longest expiry that a script sets, which is about a century. The server rejects one near [`Duration::MAX`].
 pub(crate) const MAX_EXPIRY: Duration = Duration::from_secs(100 * 366 * 24 * 3600);
@@ -40,21 +40,24 @@ impl Script {
         Self { text, sha }
     }
 
-    /// Runs the script on the server that has `keys`, sending its text if that server has not cached it.
-    pub(crate) async fn call(
+    /// Runs the script, and sends its text if the server has not cached it. `send` gets a command and its arguments.
+    pub(crate) async fn call<F: Future<Output = Result<Value, Error>>>(
         &self,
-        sender: Sender<'_>,
         keys: &[&[u8]],
         arguments: &[&[u8]],
+        send: impl Fn(&'static str, Vec<Bytes>) -> F,
     ) -> Result<Value, Error> {
-        let send = |command, script: &str| {
-            let mut all: Vec<Value> = Vec::with_capacity(2 + keys.len() + arguments.len());
-            all.extend([script.into(), keys.len().to_string().into()]);
-            all.extend(keys.iter().chain(arguments).map(|&bytes| Value::from(bytes)));
-            sender.send(command, keys.first().copied().unwrap_or_default(), all)
+        let with_script = |script: &str| {
+            let key_count = keys.len().to_string();
+            let all = [script.as_bytes(), key_count.as_bytes()]
+                .into_iter()
+                .chain(keys.iter().chain(arguments).copied());
+            all.map(Bytes::copy_from_slice).collect()
         };
-        match send("EVALSHA", &self.sha).await {
-            Err(error) if error.details().starts_with("NOSCRIPT") => send("EVAL", &self.text).await,
+        match send("EVALSHA", with_script(&self.sha)).await {
+            Err(error) if error.details().starts_with("NOSCRIPT") => {
+                send("EVAL", with_script(&self.text)).await
+            }
             reply => reply,
         }
     }

@@ -5,12 +5,14 @@
 
 use std::time::Duration;
 
+use fred::bytes::Bytes;
 use fred::error::{Error, ErrorKind};
 use fred::interfaces::{ClientLike, EventInterface};
 use fred::types::config::{Options, Server};
 use fred::types::{ClusterHash, ClusterStateChange, CustomCommand, Key, Value};
+use tokio::time::Instant;
 
-use crate::connection::Connection;
+use crate::connection::{Connection, Session};
 
 /// fred reloads its slot map after each redirection, so the second attempt normally reaches the owner.
 const MAX_ATTEMPTS: usize = 3;
@@ -37,21 +39,45 @@ pub(crate) struct Sender<'a> {
     pub(crate) repeat: Repeat,
 }
 
+/// The server that gets a command.
+#[derive(Clone, Copy)]
+enum Target<'a> {
+    OnlyServer,
+    OwnerOf(&'a [u8]),
+    Node(&'a Server),
+}
+
 impl Sender<'_> {
     /// Sends `command` to the server that has `key`. `arguments` must include the key.
     pub(crate) async fn send(
         self,
         command: &'static str,
         key: &[u8],
-        arguments: Vec<Value>,
+        arguments: Vec<Bytes>,
     ) -> Result<Value, Error> {
-        if !self.connection.client.is_clustered() {
-            return self.once(command, arguments, Options::default()).await.map_err(explain);
+        // All attempts use one session, because only its events show whether a command was redirected.
+        let session = self.connection.session();
+        let result = if session.client.is_clustered() {
+            self.send_to_cluster(&session, command, key, arguments).await
+        } else {
+            self.once(&session, command, arguments, Target::OnlyServer).await
+        };
+        if result.as_ref().is_err_and(|error| *error.kind() == ErrorKind::Timeout) {
+            self.connection.replace_if_stalled();
         }
-        let route = || Options { cluster_hash: Some(ClusterHash::from(key)), ..Options::default() };
+        result.map_err(explain)
+    }
+
+    async fn send_to_cluster(
+        self,
+        session: &Session,
+        command: &'static str,
+        key: &[u8],
+        arguments: Vec<Bytes>,
+    ) -> Result<Value, Error> {
         for _ in 0..MAX_ATTEMPTS {
-            let was_redirected = self.watch_owner(key);
-            let error = match self.once(command, arguments.clone(), route()).await {
+            let was_redirected = self.watch_owner(session, key);
+            let error = match self.once(session, command, arguments.clone(), Target::OwnerOf(key)).await {
                 Ok(reply) => return Ok(reply),
                 Err(error) => error,
             };
@@ -59,7 +85,7 @@ impl Sender<'_> {
                 || (error.details().starts_with(REDIRECTED_OR_DROPPED)
                     && (self.repeat == Repeat::Harmless || was_redirected.await));
             if !resend {
-                return Err(explain(error));
+                return Err(error);
             }
         }
         let message = "the cluster keeps redirecting the key; try again when its slot has been migrated";
@@ -68,10 +94,10 @@ impl Sender<'_> {
 
     /// Starts watching the connection to the owner of `key`. The future tells whether that connection is still in
     /// use. If so, fred cannot have dropped a command on it.
-    fn watch_owner(self, key: &[u8]) -> impl Future<Output = bool> {
-        let mut reconnects = self.connection.client.reconnect_rx();
-        let mut changes = self.connection.client.cluster_change_rx();
-        let owner = Key::from(key).cluster_owner(&self.connection.client);
+    fn watch_owner(self, session: &Session, key: &[u8]) -> impl Future<Output = bool> {
+        let mut reconnects = session.client.reconnect_rx();
+        let mut changes = session.client.cluster_change_rx();
+        let owner = Key::from(key).cluster_owner(&session.client);
         async move {
             let Some(owner) = owner else { return false };
             let removed = ClusterStateChange::Remove(owner.clone());
@@ -81,7 +107,7 @@ impl Sender<'_> {
                 }
             }
             // fred reports no change when it drops a broken connection.
-            let connected = self.ping(&owner).await;
+            let connected = self.once(session, "PING", Vec::new(), Target::Node(&owner)).await.is_ok();
             while !reconnects.is_empty() {
                 if !reconnects.try_recv().is_ok_and(|server| server != owner) {
                     return false;
@@ -91,33 +117,42 @@ impl Sender<'_> {
         }
     }
 
-    async fn ping(self, server: &Server) -> bool {
-        let route = Options { cluster_node: Some(server.clone()), ..Options::default() };
-        self.once("PING", Vec::new(), route).await.is_ok()
-    }
-
     /// Uses `custom`, because fred's script methods ignore `max_attempts`. The route must be in the options, because
     /// fred ignores most values of `CustomCommand::cluster_hash`.
     async fn once(
         self,
+        session: &Session,
         command: &'static str,
-        arguments: Vec<Value>,
-        route: Options,
+        arguments: Vec<Bytes>,
+        target: Target<'_>,
     ) -> Result<Value, Error> {
+        let remaining = session.wait_until_connected(self.timeout).await?;
         // fred treats zero as no timeout.
-        let timeout = Some(self.timeout.max(Duration::from_millis(1)));
-        let options = Options { max_attempts: Some(1), timeout, ..route };
+        let timeout = Some(remaining.max(Duration::from_millis(1)));
+        let mut options = Options { max_attempts: Some(1), timeout, ..Options::default() };
+        let server = match target {
+            Target::OnlyServer => None,
+            Target::OwnerOf(key) => {
+                options.cluster_hash = Some(ClusterHash::from(key));
+                Key::from(key).cluster_owner(&session.client)
+            }
+            Target::Node(server) => {
+                options.cluster_node = Some(server.clone());
+                Some(server.clone())
+            }
+        };
         let command = CustomCommand::new_static(command, ClusterHash::FirstKey, false);
+        let client = session.client.with_options(&options);
+        let sent = Instant::now();
         // fred's future is large, and would be part of every caller's.
-        let client = self.connection.client.with_options(&options);
-        Box::pin(client.custom(command, arguments))
-            .await
-            .inspect_err(|error| self.connection.reconnect_if_demoted(error))
+        let result = Box::pin(client.custom(command, arguments)).await;
+        session.note_result(server, sent, &result);
+        result
     }
 }
 
 /// Adds the remedy to the errors that a cluster causes.
-fn explain(error: Error) -> Error {
+pub(crate) fn explain(error: Error) -> Error {
     let details = error.details();
     let advice = if details.starts_with("CROSSSLOT") {
         "give the mark and the command's keys the same hash tag, as in mark:{42} and stock:{42}"

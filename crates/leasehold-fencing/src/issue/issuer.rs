@@ -69,8 +69,10 @@ pub struct Issuer {
 impl Issuer {
     /// Connects to a primary or a cluster, and creates an issuer.
     ///
-    /// The issuer recovers from a closed connection and from a failover, as `RedisFence::connect` describes.
-    /// `RedisFence` also lists the limits of fred's cluster mode.
+    #[doc = include_str!("../connection/connect.md")]
+    ///
+    /// The holds of a `leasehold::Client` have tokens of their own, and `Client::redis_fence` returns a fence for them.
+    /// Neither has these limits.
     ///
     /// # Errors
     ///
@@ -190,9 +192,7 @@ impl Issuer {
         let resource = resource.into();
         let key = self.key(&resource)?;
         let ttl = self.ttl_argument();
-        let keys = [key.as_bytes()];
-        let arguments = [ttl.as_bytes()];
-        let reply = ISSUE.call(self.sender(), &keys, &arguments).await;
+        let reply = self.run(&ISSUE, &key, &[ttl.as_bytes()]).await;
         let sequence = parse_sequence(&reply.map_err(IssueError::from_server)?)?;
         Ok(Token::new(resource, sequence, holder)?)
     }
@@ -227,7 +227,7 @@ impl Issuer {
         let ttl = self.ttl_argument();
         let least = at_least.to_string();
         let arguments = [ttl.as_bytes(), least.as_bytes()];
-        match RAISE.call(self.sender(), &[key.as_bytes()], &arguments).await {
+        match self.run(&RAISE, &key, &arguments).await {
             Ok(reply) => parse_sequence(&reply),
             Err(error) if error.details().trim_start_matches('-').starts_with("ABSURD") => {
                 Err(IssueError::AbsurdMark(at_least))
@@ -278,9 +278,14 @@ impl Issuer {
         text.parse().ok().filter(is_valid).map(Some).ok_or_else(invalid)
     }
 
+    async fn run(&self, script: &Script, key: &str, arguments: &[&[u8]]) -> Result<Value, Error> {
+        let key = key.as_bytes();
+        script.call(&[key], arguments, |command, arguments| self.sender().send(command, key, arguments)).await
+    }
+
     /// Avoids fred's own `get`, which needs a feature that this crate would then enable for all its users.
     async fn read(&self, command: &'static str, key: &str) -> Result<Value, Error> {
-        self.sender().send(command, key.as_bytes(), vec![key.into()]).await
+        self.sender().send(command, key.as_bytes(), vec![key.to_owned().into()]).await
     }
 
     fn sender(&self) -> Sender<'_> {

@@ -4,18 +4,21 @@ use std::fmt;
 use std::sync::{Arc, LazyLock, Once};
 use std::time::Duration;
 
+use fred::bytes::Bytes;
 use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
 use fred::types::config::Config;
+use tokio::time::Instant;
 
 use super::command::FencedCommand;
+use super::transport::Transport;
 use crate::claim_id::random_id;
 use crate::connection::Connection;
 use crate::error::FenceError;
 use crate::scope::Scope;
 use crate::script::{MAX_EXPIRY, Script};
-use crate::send::{Repeat, Sender};
+use crate::send::{Repeat, Sender, explain};
 use crate::text::{EncodedHolder, EncodedResource, parse_holder};
 use crate::token::Token;
 use crate::verdict::Mark;
@@ -27,6 +30,8 @@ static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fen
 /// You choose the key of the mark, which must be in the same cluster slot as the data. If the lock, its
 /// counter, the mark and the data share a hash tag, a failure loses them together. A mark on another
 /// server survives the loss of the lock's counter.
+///
+/// Get a fence from `leasehold::Client::redis_fence`. A program without a lock client uses [`connect`](Self::connect).
 ///
 /// # Examples
 ///
@@ -51,6 +56,12 @@ static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fen
 /// If a call exceeds the [`timeout`](Self::timeout) or its reply is lost, the command may or may not have
 /// run. The fence never runs it twice.
 ///
+/// # The order of writes
+///
+/// A write runs after those that have returned a reply. Concurrent writes can run in any order. **A write that has timed
+/// out or was dropped can still run after a later one** of the same claim, because it may still be in the network. If
+/// that matters, end the hold after such an error. The next holder's claim rejects the late write.
+///
 /// # Maintenance
 ///
 /// The mark is a key of its own, so it still rejects stale holders after the data is deleted, expires or is recreated.
@@ -66,27 +77,17 @@ static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fen
 /// | The lock gets another name or prefix | Claims fail with [`WrongResource`](FenceError::WrongResource). | Stop all holders of the old lock, and delete the mark. |
 /// | Other data overwrites the mark | Claims fail with [`Store`](FenceError::Store). | Choose another key for the mark or the data. |
 ///
-/// # Clusters
+/// # Failovers and clusters
 ///
-/// With a clustered configuration, the fence follows slot moves and failovers.
-///
-/// - The mark and the command's keys need the same hash tag. Otherwise the call fails with `CROSSSLOT` and nothing
-///   runs.
-/// - A command is sent again only if the cluster certainly redirected it. The first one after a failover may fail,
-///   because fred does not tell whether it has run.
-/// - While a slot is migrated key by key, a call fails if one of its keys has moved or does not exist. Nothing has run,
-///   so try again.
-/// - A failover can lose the latest marks and data together, because the fence does not wait for replicas.
-///
-/// The cluster mode of fred 10.1 has further limits, which the lock client avoids by doing its own routing:
-///
-/// - If a node's host name moves to another node, calls for its shard fail until the old connection closes.
-/// - While one primary is down, calls to all shards time out until its replica is promoted.
-/// - A plain `redis://` URL is not detected as a cluster. Use `redis-cluster://`.
+/// - A failover can lose the latest marks and data together, because the fence does not wait for replicas. The next call
+///   succeeds if its claim has survived, so it does not reveal such a loss.
+/// - In a cluster, the mark and the command's keys need the same hash tag. Otherwise the call fails with `CROSSSLOT` and
+///   nothing runs.
+/// - A command is sent again only if the cluster has certainly redirected it.
 #[doc(alias = "ValkeyFence")]
 #[derive(Clone)]
 pub struct RedisFence {
-    connection: Connection,
+    route: Route,
     scope: Scope,
     timeout: Duration,
     keep: Option<Duration>,
@@ -94,14 +95,20 @@ pub struct RedisFence {
     own_mark_warning: Arc<Once>,
 }
 
+/// How a fence reaches its servers.
+#[derive(Clone)]
+enum Route {
+    Fred(Connection),
+    LockClient(Arc<dyn Transport>),
+}
+
 impl RedisFence {
     /// Connects to a primary or a cluster, and creates a fence for tokens in [`scope`](crate#terms).
     ///
-    /// The fence reconnects if its connection closes. It also reconnects, at most once a second, if the server replies
-    /// with `READONLY`, as the old primary does after a failover. A call that meets either fault returns the error.
+    /// This is for programs without a lock client. Otherwise, use `leasehold::Client::redis_fence`, which has none of the
+    /// limits below.
     ///
-    /// The connection runs on the current tokio runtime. Clones and claims share it, and it closes when the last of
-    /// them is dropped.
+    #[doc = include_str!("../connection/connect.md")]
     ///
     /// # Errors
     ///
@@ -122,7 +129,7 @@ impl RedisFence {
     /// # Ok(()) }
     /// ```
     pub async fn connect(config: Config, scope: impl Into<Arc<str>>) -> Result<Self, Error> {
-        Ok(Self::with_connection(Connection::open(config).await?, scope))
+        Ok(Self::with_route(Route::Fred(Connection::open(config).await?), scope))
     }
 
     /// Creates a fence for tokens in [`scope`](crate#terms), with a client that you manage.
@@ -133,12 +140,19 @@ impl RedisFence {
     /// `max_redirections = 0`. Otherwise, a slot migration can mix up its replies and stop it permanently.
     #[must_use]
     pub fn new(client: Client, scope: impl Into<Arc<str>>) -> Self {
-        Self::with_connection(Connection::borrowed(client), scope)
+        Self::with_route(Route::Fred(Connection::borrowed(client)), scope)
     }
 
-    fn with_connection(connection: Connection, scope: impl Into<Arc<str>>) -> Self {
+    /// Creates the fence of `leasehold::Client::redis_fence`. This is not a part of the stable API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_transport(transport: Arc<dyn Transport>, scope: impl Into<Arc<str>>) -> Self {
+        Self::with_route(Route::LockClient(transport), scope)
+    }
+
+    fn with_route(route: Route, scope: impl Into<Arc<str>>) -> Self {
         Self {
-            connection,
+            route,
             scope: Scope::new(scope),
             timeout: Duration::from_secs(1),
             keep: None,
@@ -250,6 +264,26 @@ impl RedisFence {
         claim.id = id;
         Ok((claim, reply))
     }
+
+    /// Sends one command of a call that began at `started`.
+    async fn send(
+        &self,
+        command: &'static str,
+        mark: &[u8],
+        arguments: Vec<Bytes>,
+        repeat: Repeat,
+        started: Instant,
+    ) -> Result<Value, Error> {
+        match &self.route {
+            Route::Fred(connection) => {
+                Sender { connection, timeout: self.timeout, repeat }.send(command, mark, arguments).await
+            }
+            Route::LockClient(transport) => {
+                let remaining = self.timeout.saturating_sub(started.elapsed());
+                transport.send(command, mark, arguments, remaining).await.map_err(explain)
+            }
+        }
+    }
 }
 
 /// A claim on a resource in Redis, used to run fenced commands. It is cheap to clone.
@@ -318,7 +352,6 @@ impl RedisClaim {
         let resource = EncodedResource(self.token.resource()).to_string();
         let keep = self.fence.keep.map_or(0, |keep| keep.as_millis().max(1)).to_string();
         let repeat = if command.is_some() { Repeat::Never } else { Repeat::Harmless };
-        let sender = Sender { connection: &self.fence.connection, timeout: self.fence.timeout, repeat };
         let command = command.unwrap_or(FencedCommand { keys: Vec::new(), arguments: Vec::new() });
         if command.keys.iter().any(|key| **key == *self.mark) {
             // This is not refused, because a program may delete a mark when it knows that no stale holder is left.
@@ -329,7 +362,9 @@ impl RedisClaim {
         let mut arguments: Vec<&[u8]> =
             [&sequence, &holder, &resource, mode, &keep, &*self.id].map(str::as_bytes).into();
         arguments.extend(command.arguments.iter().map(Vec::as_slice));
-        let reply = FENCED.call(sender, &keys, &arguments);
+        let started = Instant::now();
+        let send = |command, arguments| self.fence.send(command, &self.mark, arguments, repeat, started);
+        let reply = FENCED.call(&keys, &arguments, send);
         self.parse_reply(reply.await.map_err(FenceError::Store)?)
     }
 

@@ -2,6 +2,8 @@
 
 mod command;
 mod fence;
+mod transport;
 
 pub use command::FencedCommand;
 pub use fence::{RedisClaim, RedisFence};
+pub use transport::Transport;

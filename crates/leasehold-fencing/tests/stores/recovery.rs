@@ -2,15 +2,19 @@
 
 use std::time::{Duration, Instant};
 
-use fred::types::config::Config;
+use fred::types::config::{Config, ServerConfig};
 use futures_util::FutureExt;
+use futures_util::future::join_all;
 use leasehold_fencing::{FencedCommand, Issuer, RedisClaim, RedisFence};
-use leasehold_testkit::{Direction, Fault, Proxy, Relay, Server, eventually};
+use leasehold_testkit::{Cluster, Direction, Failover, Fault, Proxy, Relay, Sentinel, Server, eventually};
 
 use crate::support::redis::client_at;
 use crate::support::tokens::token;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Much longer than a failover and the replacement of a connection take.
+const RECOVERY: Duration = Duration::from_secs(60);
 
 fn url(server: &Server, address: &str) -> String {
     server.admin_url().replace(server.address(), address)
@@ -126,4 +130,101 @@ async fn connect_fails_with_a_wrong_password_or_without_a_runtime() {
 
     let outside = std::thread::spawn(|| Issuer::connect(valid).now_or_never());
     outside.join().unwrap().unwrap().unwrap_err();
+}
+
+/// Returns a claim whose calls time out quickly, so that a test of a hanging server makes many of them.
+async fn hasty_claim(config: Config, mark: &str) -> RedisClaim {
+    let fence = RedisFence::connect(config, "stock").await.unwrap().timeout(Duration::from_secs(1));
+    let mut claim = None;
+    eventually("the mark is claimed", TIMEOUT, async || {
+        claim = fence.claim(&token("stock:1", 7, 1), mark).await.ok();
+        claim.is_some()
+    })
+    .await;
+    claim.unwrap()
+}
+
+async fn write_eventually(claim: &RedisClaim, key: &str) {
+    let write = async || claim.call(FencedCommand::new("INCR").key(key)).await.is_ok();
+    eventually("a write succeeds", RECOVERY, write).await;
+}
+
+/// Waits until `replica` has the only key, which is a mark.
+async fn wait_for_mark(replica: &Server) {
+    let mut admin = replica.admin().await;
+    eventually("the mark is replicated", TIMEOUT, async || admin.call(&["DBSIZE"]).await.int() == 1).await;
+}
+
+#[tokio::test]
+async fn calls_follow_a_moved_address_although_a_write_to_the_old_primary_is_blocked() {
+    let old = Server::dedicated().await;
+    let relay = Relay::to(&old);
+    let claim = hasty_claim(config(&old, &relay.address()), "mark").await;
+    let new = old.replica().await;
+    wait_for_mark(&new).await;
+    relay.conn(0).pause(Direction::Both);
+    new.promote().await;
+    relay.redirect_to(&new);
+    // The socket's buffers cannot hold this.
+    claim.call(FencedCommand::new("SET").key("large").arg(vec![0; 50_000_000])).await.unwrap_err();
+    write_eventually(&claim, "count").await;
+}
+
+#[tokio::test]
+async fn a_silent_connection_is_replaced_without_cutting_off_a_call_with_a_longer_timeout() {
+    let server = Server::dedicated().await;
+    let relay = Relay::to(&server);
+    let fence =
+        RedisFence::connect(config(&server, &relay.address()), "stock").await.unwrap().timeout(RECOVERY);
+    let token = token("stock:1", 7, 1);
+    let patient = fence.claim(&token, "mark").await.unwrap();
+    let hasty = fence.timeout(Duration::from_secs(1));
+    relay.conn(0).pause(Direction::Both);
+    let recover = async {
+        eventually("a call succeeds", RECOVERY, async || hasty.claim(&token, "mark").await.is_ok()).await;
+        relay.conn(0).resume();
+    };
+    let (reply, ()) = tokio::join!(biased; patient.call(increment()), recover);
+    assert_eq!(reply.unwrap().as_u64(), Some(1));
+    eventually("the old connection closes", TIMEOUT, async || !relay.conn(0).is_open()).await;
+}
+
+#[tokio::test]
+async fn calls_follow_the_sentinels_if_the_primary_hangs() {
+    let Some(group) = Sentinel::builder().down_after(Duration::from_secs(5)).start().await else { return };
+    let [primary, replica] = group.nodes() else { unreachable!() };
+    let mut hosts = Vec::new();
+    for sentinel in group.sentinels() {
+        // Without a further feature, fred cannot log in to a Sentinel.
+        sentinel.admin().await.call(&["ACL", "SETUSER", "default", "on", "nopass", "+@all"]).await;
+        hosts.push(("127.0.0.1", sentinel.port()));
+    }
+    let server = ServerConfig::new_sentinel(hosts, Sentinel::SERVICE);
+    let claim = hasty_claim(Config { server, ..config(primary, primary.address()) }, "mark").await;
+    wait_for_mark(replica).await;
+    primary.pause().await;
+    write_eventually(&claim, "count").await;
+}
+
+#[tokio::test]
+async fn calls_follow_a_cluster_if_the_only_node_in_the_url_hangs_or_crashes() {
+    join_all([true, false].map(async |hangs| {
+        let builder = Cluster::builder().primaries(2).replicas(1).node_timeout(RECOVERY);
+        let Some(cluster) = builder.start().await else { return };
+        let seed = cluster.primary_of("a").await;
+        let replica = cluster.replicas_of(seed).await[0];
+        // The restricted user may not run `CLUSTER INFO`.
+        let config = Config::from_url(&seed.url().replacen("redis", "redis-cluster", 1)).unwrap();
+        let key = format!("{}{{a}}", cluster.prefix());
+        let claim = hasty_claim(config, &format!("{key}:mark")).await;
+        wait_for_mark(replica).await;
+        if hangs {
+            seed.pause().await
+        } else {
+            seed.kill().await
+        }
+        cluster.fail_over(replica, Failover::Takeover).await;
+        write_eventually(&claim, &key).await;
+    }))
+    .await;
 }
