@@ -1,12 +1,13 @@
-// A long export that saves fenced checkpoints, and resumes on another instance. It needs `leasehold`, `tokio`, and
-// `leasehold-fencing` with the feature `redis`.
+// A long export that saves fenced checkpoints, and resumes on another instance. It needs `leasehold`,
+// `leasehold-fencing` and `tokio`.
 //
 // `cargo run -p leasehold-examples --example export` runs it through a kill and a pause of its holder.
 
+use std::collections::HashSet;
 use std::error::Error;
 use std::time::Duration;
 
-use leasehold::{Client, ConnectionInfo};
+use leasehold::Client;
 use leasehold_fencing::{FencedCommand, RedisFence};
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
@@ -17,8 +18,8 @@ const LEASE: Duration = Duration::from_secs(3);
 /// Creates the one client and the one fence of this process.
 pub(crate) async fn connect(url: &str) -> Result<(Client, RedisFence)> {
     let client = Client::builder(url).lease(LEASE).connect().await?;
-    let config = ConnectionInfo::from_url(url)?.to_fred_config()?;
-    Ok((client, RedisFence::connect(config, "lock:export").await?))
+    let fence = client.redis_fence("lock:export")?;
+    Ok((client, fence))
 }
 
 /// Waits for the lock of the export `id`, and writes the pages that are still missing.
@@ -28,6 +29,8 @@ pub(crate) async fn connect(url: &str) -> Result<(Client, RedisFence)> {
 ///
 /// The next holder renders an interrupted page again. Any output of `render` outside the fence, such as a file or an
 /// upload, must therefore be safe to repeat, even by a former holder that wakes up late.
+///
+/// `render` must not block its thread, or the loss of the lock cannot interrupt it. Use `spawn_blocking` for such work.
 pub(crate) async fn export<F: Future<Output = Result<String>>>(
     client: &Client,
     fence: &RedisFence,
@@ -45,19 +48,29 @@ pub(crate) async fn export<F: Future<Output = Result<String>>>(
         // After the claim, no earlier holder can move the checkpoint.
         let read = FencedCommand::new("HGET").key(&hash).arg("checkpoint");
         let (claim, checkpoint) = fence.claim_and_call(&held.token(), &mark, read).await?;
-        let saved = checkpoint.convert::<Option<u64>>()?.unwrap_or(0);
+        let mut checkpoint = checkpoint.convert::<Option<u64>>()?.unwrap_or(0);
 
-        for page in saved + 1..=pages {
-            if held.is_stop_requested() {
-                // `into_result` then fails with `Stopped`.
-                break;
+        let mut missing: Vec<u64> = (checkpoint + 1..=pages).collect();
+        loop {
+            for page in missing {
+                if held.is_stop_requested() {
+                    // `into_result` then fails with `Stopped`.
+                    return Ok(());
+                }
+                let content = render(page).await?;
+                checkpoint = checkpoint.max(page);
+                // One command stores the page and its checkpoint, so a crash cannot separate them.
+                let save = FencedCommand::new("HSET").key(&hash).arg(format!("page:{page}")).arg(content);
+                claim.call(save.arg("checkpoint").arg(checkpoint.to_string())).await?;
             }
-            let content = render(page).await?;
-            // One command stores the page and its checkpoint, so a crash cannot separate them.
-            let save = FencedCommand::new("HSET").key(&hash).arg(format!("page:{page}")).arg(content);
-            claim.call(save.arg("checkpoint").arg(page.to_string())).await?;
+            // A failover can lose a page without an error, and the next page then moves the checkpoint past it.
+            let stored: HashSet<String> =
+                claim.call(FencedCommand::new("HKEYS").key(&hash)).await?.convert()?;
+            missing = (1..=pages).filter(|page| !stored.contains(&format!("page:{page}"))).collect();
+            if missing.is_empty() {
+                return Ok(());
+            }
         }
-        Ok(())
     });
     work.await?.into_result()
 }

@@ -1,6 +1,8 @@
 //! Injects faults into real servers and client processes.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests fail by panicking")]
 
+mod fenced_writes;
+mod heap;
 mod process;
 mod quorum_refusals;
 mod server;

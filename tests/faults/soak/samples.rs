@@ -1,16 +1,12 @@
 //! Samples resource use, and compares the quarters of a run.
 
-use std::alloc::System;
 use std::fmt::Write;
 use std::time::Duration;
 
-use cap::Cap;
 use leasehold_testkit::{Server, print_notice};
 use tokio::runtime::Handle;
 
-/// Resident memory also contains what the allocator keeps for reuse, and so could hide or feign a slow leak.
-#[global_allocator]
-static HEAP: Cap<System> = Cap::new(System, usize::MAX);
+use crate::heap::HEAP;
 
 /// The server's keys reach their steady number after about two minutes.
 const KEY_WARM_UP: Duration = Duration::from_secs(120);

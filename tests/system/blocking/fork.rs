@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use leasehold::blocking::Client;
 use leasehold::{ErrorKind, HoldState, LostReason, Outcome, Slot};
 use leasehold_testkit::Server;
@@ -20,6 +21,8 @@ fn a_forked_child_is_told_to_create_a_new_client() {
     let lock = client.lock("a").unwrap();
     let guard = lock.acquire().unwrap();
     let dropped = client.lock("b").unwrap().acquire().unwrap();
+    let fence = leasehold::Client::builder(url).connect_lazy().unwrap().redis_fence("a").unwrap();
+    super::run(fence.clone().timeout(Duration::from_secs(30)).claim(&guard.token(), "mark")).unwrap();
     // SAFETY: the only other threads are the test runner, which waits, and the client's, which is idle.
     #[expect(unsafe_code, reason = "the test needs a real fork")]
     let ForkResult::Parent { child } = unsafe { fork() }.unwrap() else {
@@ -43,6 +46,8 @@ fn a_forked_child_is_told_to_create_a_new_client() {
                     "{error}"
                 );
             }
+            let error = fence.claim(&guard.token(), "mark").now_or_never().unwrap().unwrap_err();
+            assert!(error.to_string().contains("new client"), "{error}");
             assert_eq!(
                 (guard.state(), guard.lost()),
                 (HoldState::Lost(LostReason::Closed), LostReason::Closed)

@@ -1,5 +1,6 @@
 //! Tests locks together with fenced stores.
 
+pub(crate) mod client_fence;
 mod deadline;
 mod losses;
 mod marks;

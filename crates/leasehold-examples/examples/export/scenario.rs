@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::io;
-use std::process::{self, Command};
+use std::process::{self, Command, Stdio};
 use std::time::{Duration, UNIX_EPOCH};
 
 use leasehold::Client;
@@ -95,7 +95,8 @@ pub(crate) async fn instance(url: &str, name: &str) -> Result<()> {
 /// Suspends this process. It does not await, so `run` cannot drop the work before the next write starts.
 fn pause() -> io::Result<()> {
     println!("pause");
-    Command::new("kill").args(["-STOP", &process::id().to_string()]).status().map(drop)
+    // The parent may kill this process first, and `kill` would then print an error.
+    Command::new("kill").args(["-STOP", &process::id().to_string()]).stderr(Stdio::null()).status().map(drop)
 }
 
 /// Returns the fields of the export. Deletes it and lets its mark expire, to leave the server clean.

@@ -5,6 +5,7 @@ pub(crate) mod connect;
 mod any;
 pub(crate) mod builder;
 pub(crate) mod connection_info;
+mod fence;
 mod handles;
 mod listing;
 mod login;

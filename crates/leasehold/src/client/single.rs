@@ -4,10 +4,13 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use leasehold_fencing::RedisFence;
+
 use crate::backend::Router;
 use crate::base::Kind;
 use crate::client::builder::ClientBuilder;
 use crate::client::connection_info::ConnectionInfo;
+use crate::client::fence::FenceTransport;
 use crate::client::handles::Handles;
 use crate::client::listing::{self, Listing};
 use crate::client::scan::{self, Scan};
@@ -220,6 +223,53 @@ impl Client {
     /// See [`lock`](Self::lock). It also fails if `parties` is zero.
     pub fn barrier(&self, name: &str, parties: u32) -> Result<Barrier, Error> {
         Barrier::new(&self.handles.named(name, Kind::Barrier)?, parties)
+    }
+
+    /// Returns a fence for data on this client's servers, which accepts the tokens of `scope`. Sends nothing.
+    ///
+    /// The fence uses the client's login, TLS settings and routing, and follows a failover when the locks do. For data on
+    /// another server, connect a second client. The fence and its claims keep their client alive.
+    ///
+    /// The client's [prefix](ClientBuilder::prefix) is not added to the scope, the marks or the keys. A token names its
+    /// lock with the prefix, so include that in `scope`.
+    ///
+    /// ```no_run
+    /// # async fn doc(client: leasehold::Client) -> Result<(), Box<dyn std::error::Error>> {
+    /// use leasehold::leasehold_fencing::FencedCommand;
+    ///
+    /// let fence = client.redis_fence("lock:stock")?;
+    /// let guard = client.lock("lock:stock:42")?.acquire().await?;
+    /// let claim = fence.claim(&guard.token(), "mark:{42}").await?;
+    /// claim.call(FencedCommand::new("DECR").key("stock:{42}")).await?;
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Connections
+    ///
+    /// The client's fences share a connection to each primary, so a large write delays no renewal. The first call opens
+    /// it, within that call's [timeout](RedisFence::timeout). Calls from other runtimes than the one that connected the
+    /// client share a second connection.
+    ///
+    /// A connection has at most 16 MiB of commands in flight, and counts a larger command than 4 MiB as 4 MiB. Further
+    /// calls wait. If the connection stops replying, the client replaces it once its calls in flight have timed out.
+    ///
+    /// # Failed calls
+    ///
+    /// A call returns an error reply of the server unchanged. Any other error says whether the command may have run. The
+    /// fence works while the client is [closing](Self::close_within). After that, and in a forked child, calls fail at
+    /// once.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for the client of an in-memory store.
+    pub fn redis_fence(&self, scope: impl Into<Arc<str>>) -> Result<RedisFence, Error> {
+        let Some(router) = self.router.clone() else {
+            return Err(Error::invalid(
+                "an in-memory client has no Redis data to fence; connect to a server",
+            ));
+        };
+        let transport = FenceTransport { driver: self.handles.driver.clone(), router };
+        Ok(RedisFence::with_transport(Arc::new(transport), scope))
     }
 
     /// Reads a name of any kind: its holders, its waiters and a leader's value. See [`Inspection`] for an example.

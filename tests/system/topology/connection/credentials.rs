@@ -14,6 +14,7 @@ use leasehold_tests::{acquire_free, client_builder, ms};
 use tokio::time::timeout;
 
 use super::support::{SOON, acquire_eventually, disconnect_user, set_user};
+use crate::fencing::client_fence::{claim, fence_of, write_eventually};
 use crate::support::SHORT;
 use crate::topology::quorum::support::{builder as quorum_builder, servers};
 
@@ -121,6 +122,23 @@ async fn hold_survives_rotations_and_connections_share_each_call() {
         assert_eq!(log.containing("login is refused"), [""; 0], "stale credentials must not be reported");
         assert_eq!(log.containing("s3cret"), [""; 0]);
     }
+}
+
+#[tokio::test]
+async fn fence_names_a_refused_login_and_follows_a_rotation() {
+    let server = Server::dedicated().await;
+    let vault = Vault::new(Answer::Return(rotate(&server, "first").await));
+    let stem = format!("{}{{a}}", server.prefix());
+    let claim = claim(&fence_of(&vault.connect(&server).await), &stem).await;
+    let second = rotate(&server, "second").await;
+    disconnect_user(&server).await;
+    eventually("the error names the login", SOON * 4, async || {
+        let read = leasehold_fencing::FencedCommand::new("GET").key(&stem);
+        claim.call(read).await.unwrap_err().to_string().contains("rejected the user name or password")
+    })
+    .await;
+    vault.set(Answer::Return(second));
+    write_eventually(&claim, &stem).await;
 }
 
 /// Each token belongs to a user of its own. Deleting that user closes exactly the connections that still use the

@@ -15,6 +15,7 @@ use leasehold_tests::{acquire_free, client_builder};
 use rcgen::{CertificateParams, CertifiedIssuer, DnType, KeyPair};
 
 use super::certificates::{like_openssl, skip_in_container, start_with_file};
+use crate::fencing::client_fence::{claim, fence_of, write_eventually};
 
 /// A client certificate with a CA of its own, as PEM. Distrusting that CA imitates an expiry, without a race against
 /// the clock.
@@ -73,6 +74,8 @@ async fn hold_survives_the_renewal_of_the_client_certificate() {
     let builder = recipe::builder(host, server.port(), &directory, provider).unwrap();
     let client = builder.credentials(user, password).prefix(server.prefix()).connect().await.unwrap();
     let guard = acquire_free(&client.lock("job").unwrap()).await;
+    let stem = format!("{}{{a}}", server.prefix());
+    let claim = claim(&fence_of(&client), &stem).await;
     let fixed = client_builder(&server)
         .authorities(authority.as_bytes())
         .client_certificate(old.chain.as_bytes(), old.key.as_bytes())
@@ -92,6 +95,7 @@ async fn hold_survives_the_renewal_of_the_client_certificate() {
     write("tls.key", &new.key);
     accept_only(&server, &new, &directory).await;
     assert_reconnects(&client, "the new pair is used").await;
+    write_eventually(&claim, &stem).await;
 
     fs::remove_file(directory.join("tls.key")).unwrap();
     accept_only(&server, &new, &directory).await;

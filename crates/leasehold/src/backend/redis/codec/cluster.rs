@@ -14,7 +14,7 @@ pub(crate) fn slot(keys: &Keys) -> usize {
 }
 
 /// Returns the redirection in an error reply, such as `MOVED <slot> <address>`.
-pub(super) fn redirect(reply: &str) -> Option<Redirect> {
+pub(crate) fn redirect(reply: &str) -> Option<Redirect> {
     let mut words = reply.split(' ');
     let code = words.next()?;
     let _slot = words.next();

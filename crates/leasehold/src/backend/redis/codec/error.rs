@@ -305,5 +305,16 @@ pub(crate) fn is_reply<T>(result: &Result<T, Error>) -> bool {
     !matches!(error.kind(), ErrorKind::Timeout | ErrorKind::IO | ErrorKind::Canceled)
 }
 
+/// Returns `true` if `error` is the server's reply to a command. fred gives the kind `Unknown` to most replies, but also
+/// to a few errors of its own.
+pub(crate) fn is_error_reply(error: &Error) -> bool {
+    use ErrorKind::{Auth, Cluster, Config, InvalidArgument, InvalidCommand, Unknown};
+    // `WRONGPASS` answers a renewed login, and fred passes it to all calls in flight.
+    let others = ["channel closed", "Failed to route command", "Too many failed write attempts", "WRONGPASS"];
+    matches!(error.kind(), Auth | Cluster | Config | InvalidArgument | InvalidCommand | Unknown)
+        && !was_not_sent(error)
+        && !others.iter().any(|start| error.details().starts_with(start))
+}
+
 #[cfg(test)]
 mod tests;

@@ -8,12 +8,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use fred::bytes::Bytes;
+use fred::error::{Error, ErrorKind};
+use fred::types::Value;
 use parking_lot::Mutex;
 use tokio::runtime::{self, Handle};
 use tokio::sync::Notify;
+use tokio::time::timeout;
 
 use super::session::Session;
-use crate::backend::api::BackendError;
+use crate::backend::api::{BackendError, Timeout};
+use crate::backend::redis::codec::error::is_reply;
 use crate::base::clock::micros;
 use crate::base::{Clock, Moment};
 use crate::lease::RunId;
@@ -85,6 +90,11 @@ impl Links {
             answered_at: AtomicU64::new(0),
             trouble,
         }
+    }
+
+    /// Returns the links of a further connection to the same server, whose health and round trip are tracked apart.
+    pub(crate) fn separate(&self) -> Self {
+        Self::new(None, Arc::clone(&self.trouble), self.clock.clone())
     }
 
     /// Returns the link for the current task. Only tasks of the foreground runtime use the foreground link,
@@ -206,6 +216,40 @@ impl Links {
         drop(state);
         self.trouble.notify_one();
         self.changed.notify_waiters();
+    }
+
+    /// Sends one command, and records whether and when the server replied.
+    pub(crate) async fn send(
+        &self,
+        session: &Session,
+        command: &'static str,
+        arguments: Vec<Bytes>,
+        limit: Timeout,
+    ) -> Result<Value, Error> {
+        let Timeout { overdue_after, grace } = limit;
+        let sent = self.clock.now();
+        let mut reply = std::pin::pin!(async {
+            tokio::select! {
+                biased;
+                reply = session.client.send(command, arguments, Some(overdue_after + grace)) => reply,
+                // fred never completes a command that was queued after its task ended.
+                () = session.ended.cancelled() => Err(Error::new_canceled()),
+            }
+        });
+        let result = if grace.is_zero() {
+            reply.await
+        } else if let Ok(result) = timeout(overdue_after, &mut reply).await {
+            result
+        } else {
+            self.note_overdue(session, sent);
+            reply.await
+        };
+        if is_reply(&result) {
+            self.note_reply(session, sent);
+        } else if result.as_ref().is_err_and(|error| *error.kind() == ErrorKind::Timeout) {
+            self.note_overdue(session, sent);
+        }
+        result
     }
 
     /// Records that a request sent at `sent` is overdue. If that stalls the session, both links are probed.

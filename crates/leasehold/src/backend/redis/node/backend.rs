@@ -1,16 +1,18 @@
 //! Implements the backend traits, with one script call for each operation or batch of operations.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use fred::types::Value;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::extend::{self, Lookup};
+use super::fence::FenceConnection;
 use super::push_state::PushStatus;
 use super::state::NodeState;
 use super::{acknowledge, batch, inspect, observe, scan, tracking};
@@ -36,6 +38,8 @@ use fred::bytes::Bytes;
 pub(crate) struct RedisNode {
     pub(super) state: Arc<NodeState>,
     pub(super) tasks: Mutex<Vec<JoinHandle<()>>>,
+    /// One connection per link, each opened by its first call.
+    pub(super) fences: [OnceLock<Arc<FenceConnection>>; 2],
 }
 
 impl RedisNode {
@@ -80,6 +84,19 @@ impl RedisNode {
         self.state.command(command, arguments).await
     }
 
+    /// Returns the connection for the fenced commands of the current task. `spawn` must start a task on the runtime that
+    /// drives the current task's link.
+    pub(crate) fn fence(
+        &self,
+        spawn: impl FnOnce(BoxFuture<'static, ()>) -> JoinHandle<()>,
+    ) -> &FenceConnection {
+        self.fences[self.state.links.nearest() as usize].get_or_init(|| {
+            let fence = Arc::new(FenceConnection::new(Arc::clone(&self.state)));
+            self.tasks.lock().push(spawn(Box::pin(Arc::clone(&fence).run())));
+            fence
+        })
+    }
+
     pub(crate) async fn query_for_scan(
         &self,
         command: &'static str,
@@ -115,6 +132,7 @@ impl RedisNode {
     /// Replaces the node's connections, with a growing delay if they keep reaching the same server.
     pub(crate) fn note_demotion(&self) {
         self.state.links.note_demotion();
+        self.fences.iter().filter_map(OnceLock::get).for_each(|fence| fence.note_demotion());
     }
 
     pub(crate) fn mark_cluster(&self) {

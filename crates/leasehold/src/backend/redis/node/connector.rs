@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc};
+use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
@@ -183,7 +184,7 @@ impl Connector {
             tasks.push(executor.start(Box::pin(batch::run(Arc::clone(&state), Link::Foreground))));
             tasks.push(executor.start(Box::pin(monitor::run(Arc::clone(&state), Link::Foreground))));
         }
-        Ok(Arc::new(RedisNode { state, tasks: Mutex::new(tasks) }))
+        Ok(Arc::new(RedisNode { state, tasks: Mutex::new(tasks), fences: Default::default() }))
     }
 
     /// Opens a connection that belongs to no node, to ask a server about the topology.
@@ -207,13 +208,16 @@ impl Connector {
     }
 
     /// Spawns a task whose requests use the same command connection as those of the current task.
-    pub(crate) fn spawn_on_same_link(&self, task: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn spawn_on_same_link(
+        &self,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) -> JoinHandle<()> {
         match (&self.foreground, Handle::try_current()) {
             (Some(foreground), Ok(current)) if foreground.runtime().id() == current.id() => {
                 foreground.start(Box::pin(task))
             }
             _ => self.background.spawn(task),
-        };
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use fred::bytes::Bytes;
-use fred::error::{Error, ErrorKind};
+use fred::error::Error;
 use fred::types::Value;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
@@ -169,16 +169,21 @@ impl NodeState {
         match self.closed.run_until_cancelled(timeout(self.adapt(limit), usable)).await {
             None => Err(BackendError::closed()),
             Some(Ok(result)) => result,
-            Some(Err(_)) if links.is_open(link) => Err(BackendError::overloaded(self.address())),
-            Some(Err(_)) => {
-                let cause = links.failure().unwrap_or_else(|| self.errors.disconnected());
-                let kind = match cause.kind {
-                    BackendErrorKind::Denied if links.all_closed() => BackendErrorKind::LoginRefused,
-                    _ => BackendErrorKind::Unavailable,
-                };
-                Err(BackendError { kind, ..cause })
-            }
+            Some(Err(_)) => Err(self.no_session(links, link)),
         }
+    }
+
+    /// Returns why `link` of `links` has no usable session.
+    pub(super) fn no_session(&self, links: &Links, link: Link) -> BackendError {
+        if links.is_open(link) {
+            return BackendError::overloaded(self.address());
+        }
+        let cause = links.failure().unwrap_or_else(|| self.errors.disconnected());
+        let kind = match cause.kind {
+            BackendErrorKind::Denied if links.all_closed() => BackendErrorKind::LoginRefused,
+            _ => BackendErrorKind::Unavailable,
+        };
+        BackendError { kind, ..cause }
     }
 
     /// Requests the push connection, and waits until its status satisfies `is_ready`. Concurrent callers share
@@ -279,37 +284,15 @@ impl NodeState {
         self.errors.reply(error).unwrap_or_else(|| BackendError::unexpected_reply(error))
     }
 
-    /// Sends one command, and records whether and when the server replied.
-    pub(super) async fn send(
+    /// Sends one command over a connection of the locks.
+    pub(super) fn send(
         &self,
         session: &Session,
         command: &'static str,
         arguments: Vec<Bytes>,
         limit: Timeout,
-    ) -> Result<Value, Error> {
-        let sent = self.clock.now();
-        let overdue_after = self.adapt(limit.overdue_after);
-        let mut reply = std::pin::pin!(async {
-            tokio::select! {
-                biased;
-                reply = session.client.send(command, arguments, Some(overdue_after + limit.grace)) => reply,
-                // fred never completes a command that was queued after its task ended.
-                () = session.ended.cancelled() => Err(Error::new_canceled()),
-            }
-        });
-        let result = if limit.grace.is_zero() {
-            reply.await
-        } else if let Ok(result) = timeout(overdue_after, &mut reply).await {
-            result
-        } else {
-            self.links.note_overdue(session, sent);
-            reply.await
-        };
-        if is_reply(&result) {
-            self.links.note_reply(session, sent);
-        } else if result.as_ref().is_err_and(|error| *error.kind() == ErrorKind::Timeout) {
-            self.links.note_overdue(session, sent);
-        }
-        result
+    ) -> impl Future<Output = Result<Value, Error>> {
+        let limit = Timeout { overdue_after: self.adapt(limit.overdue_after), ..limit };
+        self.links.send(session, command, arguments, limit)
     }
 }

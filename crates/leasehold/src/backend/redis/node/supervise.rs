@@ -10,26 +10,30 @@
 //!   20 s if its handshake was slow.
 //! - At most three attempts run in parallel. The next starts after 2 to 3 s if a connection has stalled, and otherwise
 //!   after 6 to 9 s. After a refused attempt, which suggests a restart, it starts after 10 to 15 s.
+//!
+//! The same task keeps a connection for fenced commands open. [`Role::Fence`] lists the differences.
 
 use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tokio_util::sync::DropGuard;
 use tracing::{debug, warn};
 
+use super::calls_in_flight::CallsInFlight;
 use super::hazards;
 use super::state::NodeState;
 use crate::backend::api::{BackendErrorKind, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_reply};
 use crate::backend::redis::conn::redial::{Redial, SHORT_LIFE};
-use crate::backend::redis::conn::{Connection, Link, Purpose, Session, connection, hang_up};
+use crate::backend::redis::conn::{Connection, Link, Links, Purpose, Session, connection, hang_up};
 use crate::base::metrics;
+use crate::lease::RunId;
 
 /// The minimum time that a ping gets before a replacement is opened.
 const HEAD_START: Duration = Duration::from_millis(50);
@@ -63,24 +67,48 @@ struct Established {
     _end: DropGuard,
 }
 
-/// Runs until the client is closed, or the link's runtime shuts down.
+/// Keeps a link of the locks connected, until the client is closed or the link's runtime shuts down.
 pub(super) async fn run(state: Arc<NodeState>, link: Link) {
-    let mut current = None;
-    state.closed.run_until_cancelled(Supervisor { state: &state, link }.maintain(&mut current)).await;
-    if let Some(Established { connection, _end, .. }) = current {
-        connection.close().await;
-    }
+    Supervisor { state: &state, links: &state.links, link, role: Role::Locks }.run().await;
+}
+
+/// Does the same for a connection for fenced commands, which is the background link of its own `links`.
+pub(super) async fn run_for_fence(state: &Arc<NodeState>, links: &Links, calls: &CallsInFlight) {
+    Supervisor { state, links, link: Link::Background, role: Role::Fence(calls) }.run().await;
 }
 
 struct Supervisor<'a> {
     state: &'a Arc<NodeState>,
+    links: &'a Links,
     link: Link,
+    role: Role<'a>,
+}
+
+#[derive(Clone, Copy)]
+enum Role<'a> {
+    Locks,
+    /// The connection carries these fenced calls. It follows the locks to another server process, and reconnects after
+    /// them. It is closed before its replacement is used, so that a later write does not overtake those in flight.
+    Fence(&'a CallsInFlight),
 }
 
 impl Supervisor<'_> {
+    async fn run(&self) {
+        let mut current = None;
+        self.state.closed.run_until_cancelled(self.maintain(&mut current)).await;
+        if let Some(Established { connection, _end, .. }) = current {
+            connection.close().await;
+        }
+    }
+
+    fn serves_locks(&self) -> bool {
+        matches!(self.role, Role::Locks)
+    }
+
     async fn maintain(&self, current: &mut Option<Established>) {
         let state = self.state;
         let mut retiring = JoinSet::new();
+        let mut locks_run_id = state.links.run_id();
         let mut next = self.connect().await;
         let mut was_superseded = false;
         let mut replace_after = Instant::now();
@@ -89,17 +117,9 @@ impl Supervisor<'_> {
         let mut checked = None;
         loop {
             let session = Arc::clone(&next.session);
-            if !state.links.was_connected() {
-                // The push connection will lead to the same process, once it is opened.
-                state.encoder.set_push_run_id(session.run_id());
-            }
-            state.links.install(self.link, &session, was_superseded);
-            debug!(server = state.address(), link = ?self.link, "connected");
-            if let Some(previous) = current.take() {
-                self.announce_reconnect(&session);
-                while retiring.try_join_next().is_some() {}
-                let drain = retiring.len() < MAX_DRAINING;
-                retiring.spawn(retire(Arc::clone(state), previous, Arc::clone(&session), drain));
+            let is_replacement = current.is_some();
+            self.install(&session, current.take(), was_superseded, &mut retiring).await;
+            if is_replacement {
                 // A server that stalls or refuses writes for long must not cause a stream of connections.
                 let delay = state.config.backoff.cap * demotions.clamp(1, 4);
                 replace_after = Instant::now() + delay + state.rng.below(delay / 4);
@@ -109,7 +129,8 @@ impl Supervisor<'_> {
             let run_id = session.run_id();
             let check_hazards = async {
                 // Not repeated after a failure, in case a proxy closes the connection on these commands.
-                if self.link == Link::Background && checked.replace(run_id) != Some(run_id) {
+                let is_checker = self.serves_locks() && self.link == Link::Background;
+                if is_checker && checked.replace(run_id) != Some(run_id) {
                     hazards::check(state.address(), &state.reported, &session.client, info).await;
                 }
                 pending().await
@@ -126,6 +147,7 @@ impl Supervisor<'_> {
             let replacement = tokio::select! {
                 biased;
                 ended = &mut connection.task => Err(ended.ok().and_then(Result::err)),
+                () = self.until_locks_move(&session, &mut locks_run_id), if !self.serves_locks() => Err(None),
                 replacement = when_demoted => {
                     let is_same_server = replacement.session.run_id() == run_id;
                     demotions = if is_same_server { demotions.saturating_add(1) } else { 0 };
@@ -138,7 +160,7 @@ impl Supervisor<'_> {
             (next, was_superseded) = match replacement {
                 Ok(replacement) => replacement,
                 Err(cause) => {
-                    debug!(server = state.address(), link = ?self.link, "connection lost");
+                    debug!(server = state.address(), link = self.name(), "connection lost");
                     session.ended.cancel();
                     let tolerated =
                         if cause.as_ref().is_some_and(ends_connection) { 0 } else { TOLERATED_RESETS };
@@ -151,10 +173,62 @@ impl Supervisor<'_> {
         }
     }
 
+    /// Makes `session` the link's connection, and retires the `previous` one.
+    async fn install(
+        &self,
+        session: &Arc<Session>,
+        mut previous: Option<Established>,
+        was_superseded: bool,
+        retiring: &mut JoinSet<()>,
+    ) {
+        let state = self.state;
+        if previous.is_some() {
+            metrics::reconnected("commands");
+        }
+        if self.serves_locks() {
+            if !state.links.was_connected() {
+                // The push connection will lead to the same process, once it is opened.
+                state.encoder.set_push_run_id(session.run_id());
+            }
+        } else if let Some(previous) = previous.take() {
+            Box::pin(retire(Arc::clone(state), previous, Arc::clone(session), false)).await;
+        }
+        self.links.install(self.link, session, was_superseded);
+        debug!(server = state.address(), link = self.name(), "connected");
+        if let Some(previous) = previous {
+            self.announce_reconnect(session);
+            while retiring.try_join_next().is_some() {}
+            let drain = retiring.len() < MAX_DRAINING;
+            retiring.spawn(retire(Arc::clone(state), previous, Arc::clone(session), drain));
+        }
+    }
+
+    /// Names the connection in the log.
+    fn name(&self) -> tracing::field::DisplayValue<&'static str> {
+        tracing::field::display(match (self.role, self.link) {
+            (Role::Fence(_), _) => "Fence",
+            (Role::Locks, Link::Background) => "Background",
+            (Role::Locks, Link::Foreground) => "Foreground",
+        })
+    }
+
+    /// Completes when the locks move from the server process `locks_run_id` to one that `session` does not reach.
+    ///
+    /// A new connection can reach another process than the locks, if the address has moved. It is used anyway, because
+    /// idle locks may never notice that move.
+    async fn until_locks_move(&self, session: &Session, locks_run_id: &mut Option<RunId>) {
+        let locks = &self.state.links;
+        loop {
+            *locks_run_id = locks.wait_for(|| Some(locks.run_id()).filter(|now| now != locks_run_id)).await;
+            if *locks_run_id != session.run_id() {
+                return;
+            }
+        }
+    }
+
     /// Notifies the subscriber that replies may have been lost, and that the server may be a different one now.
     fn announce_reconnect(&self, session: &Session) {
         let state = self.state;
-        metrics::reconnected("commands");
         state.push.reconnected.notify_one();
         if session.identity.as_ref().is_some_and(|identity| !state.tracking.note_reconnect(identity)) {
             state.push.reopen.notify_one();
@@ -164,7 +238,8 @@ impl Supervisor<'_> {
     /// Pings the server at intervals and on request. Returns a new connection if one is established before the
     /// reply to an overdue ping arrives.
     async fn replace_when_stalled(&self, session: &Session, not_before: Instant) -> Established {
-        let NodeState { links, config, .. } = &**self.state;
+        let links = self.links;
+        let config = &self.state.config;
         let mut patient_until = Instant::now();
         loop {
             let _ = timeout(config.keep_alive, session.probe.notified()).await;
@@ -181,6 +256,10 @@ impl Supervisor<'_> {
                 // A reply on the other link shows that the server is not to blame.
                 let _ = timeout_at(patient_until, links.wait_for(|| links.pick(self.link).map(drop))).await;
                 sleep_until(not_before.max(Instant::now() + head_start)).await;
+                if let Role::Fence(calls) = self.role {
+                    // The replacement would cut off a large write that is only slow.
+                    calls.until_ended(&self.state.clock).await;
+                }
                 self.connect_with(self.state.hung_attempt_after()).await
             };
             tokio::select! {
@@ -212,7 +291,8 @@ impl Supervisor<'_> {
     /// Connects, retrying until it succeeds. On the background link, an attempt that hangs for `head_start` gets a
     /// rival: on a slow link the old attempt may still succeed, and after a network outage only a new one will.
     async fn connect_with(&self, head_start: Duration) -> Established {
-        let state = self.state;
+        let Self { state, links, .. } = *self;
+        self.wait_for_locks().await;
         let attempt = |is_first: bool| async move {
             if self.link == Link::Foreground && !is_first {
                 state.wait_for_turn().await;
@@ -222,7 +302,7 @@ impl Supervisor<'_> {
         };
         let max_attempts = if self.link == Link::Background { MAX_ATTEMPTS } else { 1 };
         let mut redial = Redial::new(state.config.backoff, state.rng.fork());
-        let mut attempts = FuturesUnordered::from_iter([attempt(!state.links.was_connected())]);
+        let mut attempts = FuturesUnordered::from_iter([attempt(!links.was_connected())]);
         let mut next_attempt = Instant::now() + redial.head_start(head_start);
         let mut reported_refusal = false;
         loop {
@@ -232,17 +312,17 @@ impl Supervisor<'_> {
                     (Ok(established), _) => return established,
                     (Err(error), started) => (error, started),
                 },
-                () = sleep_until(next_attempt), if attempts.len() < max_attempts => {
+                () = sleep_until(next_attempt).then(|()| self.wait_for_locks()), if attempts.len() < max_attempts => {
                     attempts.push(attempt(false));
                     next_attempt = Instant::now() + redial.head_start(head_start);
                     continue;
                 }
             };
-            debug!(server = state.address(), link = ?self.link, %error, "connection attempt failed");
+            debug!(server = state.address(), link = self.name(), %error, "connection attempt failed");
             let delay = redial.failed(&error, started);
             if redial.failures() == WARN_AFTER
-                && !state.links.is_open(Link::Background)
-                && state.links.is_open(Link::Foreground)
+                && !links.is_open(Link::Background)
+                && links.is_open(Link::Foreground)
             {
                 warn!(
                     server = state.address(), %error,
@@ -250,26 +330,32 @@ impl Supervisor<'_> {
                      connected the client"
                 );
             }
-            let is_locked_out = error.kind == BackendErrorKind::Denied
-                && state.links.was_connected()
-                && state.links.all_closed();
+            let is_locked_out =
+                error.kind == BackendErrorKind::Denied && links.was_connected() && links.all_closed();
             if is_locked_out && !std::mem::replace(&mut reported_refusal, true) {
                 warn!(server = state.address(), %error, "cannot reconnect, because the login is refused");
                 // Prompts a recheck, through which sleeping waiters get the error.
                 state.push.reconnected.notify_one();
             }
-            let is_unusable = error.kind == BackendErrorKind::Unsupported && !state.links.was_connected();
-            state.links.note_failed_attempt(self.link, error);
+            let is_unusable = error.kind == BackendErrorKind::Unsupported && !links.was_connected();
+            links.note_failed_attempt(self.link, error);
             if attempts.is_empty() {
                 next_attempt = Instant::now() + if is_unusable { UNSUPPORTED_DELAY } else { delay };
             }
         }
     }
 
+    /// Delays a fence's reconnection until the locks have a connection, so that it adds nothing to an outage's attempts.
+    async fn wait_for_locks(&self) {
+        if !self.serves_locks() && self.links.all_attempted() {
+            self.state.wait_for_turn().await;
+        }
+    }
+
     async fn attempt(&self) -> Result<Established> {
-        let state = self.state;
+        let Self { state, links, .. } = *self;
         let (connection, handshake) = match state.open(Purpose::Commands).await {
-            Err(error) if !state.links.was_connected() => {
+            Err(error) if !links.was_connected() => {
                 return Err(hang_up::diagnose(
                     &*state.dialer,
                     &state.endpoint,
@@ -282,7 +368,7 @@ impl Supervisor<'_> {
         };
         let session =
             Arc::new(Session::new(connection.client.clone(), handshake.identity, state.clock.now()));
-        state.links.note_probe(self.link, &session, handshake.round_trip);
+        links.note_probe(self.link, &session, handshake.round_trip);
         Ok(Established {
             _end: session.ended.clone().drop_guard(),
             session,

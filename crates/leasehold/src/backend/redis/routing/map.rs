@@ -155,6 +155,11 @@ impl Routes {
         Err(BackendError::not_applied(BackendErrorKind::Unavailable, message))
     }
 
+    /// Returns `true` unless the user has set a topology that rules out a cluster.
+    pub(super) fn follows_redirections(&self) -> bool {
+        matches!(self.connector.config.topology, Topology::Auto | Topology::Cluster)
+    }
+
     /// Records why no primary was found, unless one is known.
     pub(super) fn note_failure(&self, error: &BackendError) {
         self.map.update(|map| {

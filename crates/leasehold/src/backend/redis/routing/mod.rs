@@ -17,6 +17,7 @@ mod backend;
 mod cluster;
 mod connect;
 mod detection;
+mod fence;
 mod map;
 mod redirect;
 mod scan;

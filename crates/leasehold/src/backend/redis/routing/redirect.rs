@@ -15,8 +15,7 @@ use crate::backend::redis::codec::cluster::slot;
 use crate::backend::redis::conn::Address;
 use crate::backend::redis::node::backend::RedisNode;
 use crate::backend::redis::node::extend::Lookup;
-use crate::base::Keys;
-use crate::types::Topology;
+use crate::base::{Keys, Moment};
 
 /// The first delay before a call is repeated during a migration. It doubles up to [`MAX_DELAY`].
 const FIRST_DELAY: Duration = Duration::from_millis(5);
@@ -33,29 +32,45 @@ pub(super) enum Migration {
     Report,
 }
 
-/// Runs `call` on the node that stores the lock. Redirections are followed for at most `limit`.
+/// How long a call may wait for its primary to be known, and follow redirections.
+#[derive(Clone, Copy)]
+pub(super) enum Limit {
+    /// Each of the two may take this long.
+    PerStep(Duration),
+    Deadline(Moment),
+}
+
+impl From<Duration> for Limit {
+    fn from(limit: Duration) -> Self {
+        Self::PerStep(limit)
+    }
+}
+
+/// Runs `call` on the node that stores the lock.
 pub(super) async fn route<T, F: Future<Output = Result<T>>>(
     routes: &Arc<Routes>,
     keys: &Keys,
-    limit: Duration,
+    limit: impl Into<Limit>,
     migration: Migration,
     call: impl Fn(Arc<RedisNode>, Lookup) -> F,
 ) -> Result<T> {
+    let limit = limit.into();
     let mut lookup = Lookup::Normal;
     let mut target = None;
     let mut first_redirect = None;
     let mut delay = FIRST_DELAY;
     let mut attempt = 0;
     loop {
-        let shard = match target.take() {
-            Some(target) => target,
-            None => routes.owner(keys, limit).await?,
+        let shard = match (target.take(), limit) {
+            (Some(target), _) => target,
+            (None, Limit::PerStep(limit)) => routes.owner(keys, limit).await?,
+            (None, Limit::Deadline(at)) => routes.owner(keys, at.since(routes.connector.now())).await?,
         };
         let error = match call(routes.node(&shard)?, lookup).await {
             Ok(reply) => return Ok(reply),
             Err(error) => classify(routes, &shard, error),
         };
-        let follows = matches!(routes.connector.config.topology, Topology::Auto | Topology::Cluster);
+        let follows = routes.follows_redirections();
         let mut is_redirect_to_itself = false;
         lookup = match error.redirect.as_deref() {
             Some(Redirect::Replaced) => Lookup::Normal,
@@ -82,7 +97,11 @@ pub(super) async fn route<T, F: Future<Output = Result<T>>>(
             _ => return Err(error),
         };
         let now = routes.connector.now();
-        let remaining = (*first_redirect.get_or_insert(now) + limit).since(now);
+        let remaining = match limit {
+            Limit::PerStep(limit) => (*first_redirect.get_or_insert(now) + limit).since(now),
+            // The last attempt needs some time too.
+            Limit::Deadline(at) => at.since(now + delay),
+        };
         if remaining.is_zero() {
             let message = if is_redirect_to_itself {
                 format!(

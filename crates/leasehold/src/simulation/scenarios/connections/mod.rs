@@ -3,6 +3,7 @@
 mod acknowledgement;
 mod attempts;
 mod cluster;
+mod fence;
 mod fixture;
 mod outages;
 mod push;

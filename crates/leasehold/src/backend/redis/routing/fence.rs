@@ -1,0 +1,45 @@
+//! Routes the commands of `Client::redis_fence`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use fred::bytes::Bytes;
+
+use super::backend::Router;
+use super::redirect::{Limit, Migration, route};
+use crate::backend::api::{BackendError, BackendErrorKind, Redirect, Result};
+use crate::backend::redis::codec::cluster;
+use crate::backend::redis::node::backend::RedisNode;
+use crate::backend::redis::node::fence::FencedReply;
+use crate::base::Keys;
+
+impl Router {
+    /// Sends a command to the primary of `key`. It is sent again only if it has certainly not run.
+    pub(crate) async fn send_fenced(
+        &self,
+        command: &'static str,
+        key: &[u8],
+        arguments: &[Bytes],
+        timeout: Duration,
+    ) -> Result<FencedReply> {
+        let connector = &self.routes.connector;
+        let deadline = connector.now() + timeout;
+        let call = |node: Arc<RedisNode>, _| async move {
+            let fence = node.fence(|task| connector.spawn_on_same_link(task));
+            let reply = fence.send(command, arguments.to_vec(), deadline).await?;
+            self.redirection(&reply).map_or(Ok(reply), Err)
+        };
+        let keys = Keys::in_slot(fred::util::redis_keyslot(key));
+        route(&self.routes, &keys, Limit::Deadline(deadline), Migration::Wait, call).await
+    }
+
+    /// Returns the error that makes the router follow a redirection. The caller gets every other reply unchanged.
+    fn redirection(&self, reply: &FencedReply) -> Option<BackendError> {
+        let text = reply.as_ref().err()?.details();
+        let redirect = cluster::redirect(text).filter(|redirect| *redirect != Redirect::CrossSlot)?;
+        self.routes.follows_redirections().then(|| BackendError {
+            redirect: Some(Box::new(redirect)),
+            ..BackendError::not_applied(BackendErrorKind::Refusing, text)
+        })
+    }
+}

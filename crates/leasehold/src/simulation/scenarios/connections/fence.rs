@@ -1,0 +1,317 @@
+//! The connections of `Client::redis_fence`.
+
+use fred::error::{Error, ErrorKind as FredKind};
+use futures_util::FutureExt as _;
+use leasehold_fencing::{FenceError, FencedCommand, RedisClaim, RedisFence, Token};
+
+use super::*;
+use crate::simulation::world::RequestFault;
+
+const MARK: &str = "mark:{a}";
+
+/// The shard of the hash tag `a` in a cluster.
+const SHARD: usize = 2;
+
+async fn claim(fence: &RedisFence) -> RedisClaim {
+    fence.claim(&Token::new("a", 7, [1; 16]).unwrap(), MARK).await.unwrap()
+}
+
+async fn claim_of(client: &Client) -> RedisClaim {
+    claim(&client.redis_fence("a").unwrap()).await
+}
+
+async fn call(claim: &RedisClaim, command: FencedCommand) -> Result<Option<u64>, Error> {
+    match claim.call(command).await {
+        Ok(reply) => Ok(reply.as_u64().filter(|_| !reply.is_null())),
+        Err(FenceError::Store(error)) => Err(error),
+        Err(other) => panic!("{other}"),
+    }
+}
+
+async fn increment(claim: &RedisClaim) -> Result<Option<u64>, Error> {
+    call(claim, FencedCommand::new("INCR").key("count:{a}")).await
+}
+
+fn set(value: impl AsRef<[u8]>) -> FencedCommand {
+    FencedCommand::new("SET").key("value:{a}").arg(value)
+}
+
+async fn write_eventually(claim: &RedisClaim) {
+    while increment(claim).await.is_err() {
+        sleep(ms(10)).await;
+    }
+}
+
+#[track_caller]
+fn assert_error<T>(result: Result<T, Error>, kind: &FredKind, parts: &[&str]) {
+    let error = result.map(drop).unwrap_err();
+    assert!(error.kind() == kind && parts.iter().all(|part| error.details().contains(part)), "{error}");
+}
+
+/// Applies `fault` to the next script call.
+fn inject(f: &Fixture, fault: RequestFault) {
+    let mut fault = Some(fault);
+    f.world.network().on_request(f.process.host, move |name| fault.take_if(|_| name.starts_with(b"EVAL")));
+}
+
+#[test]
+fn writes_follow_the_replica_of_a_primary_that_hangs() {
+    for (layout, shard) in [(Sentinel, 0), (Cluster, SHARD)] {
+        Fixture::run(layout, async |mut f| {
+            let claim = claim_of(&f.connect(f.builder()).await).await;
+            sleep(SECOND).await;
+            let old = f.deployment.primaries()[shard];
+            f.freeze(old..old + 1, true);
+            join!(
+                f.deployment.fail_over(shard, Failover::Isolation),
+                within(SECOND * 4, write_eventually(&claim))
+            );
+            assert!(f.has(f.deployment.primaries()[shard], "count:{a}"));
+        });
+    }
+}
+
+/// The client has no hold, so only the fence can notice that the name has moved.
+#[test]
+fn writes_follow_a_moved_name_if_the_old_primary_hangs_or_is_demoted() {
+    for (layout, shard, url) in [(Sentinel, 0, "redis://redis-0a"), (Cluster, SHARD, "redis://redis-2a")] {
+        for hangs in [true, false] {
+            Fixture::run(layout, async |mut f| {
+                let claim = claim_of(&f.connect(Client::builder(url)).await).await;
+                sleep(SECOND).await;
+                let old = f.deployment.primaries()[shard];
+                f.deployment.replace_primary(shard).await;
+                f.freeze(old..old + 1, hangs);
+                within(SECOND * 2, write_eventually(&claim)).await;
+                assert!(f.has(f.deployment.primaries()[shard], "count:{a}"));
+            });
+        }
+    }
+}
+
+#[test]
+fn writes_follow_the_locks_while_the_old_server_still_accepts_them() {
+    Fixture::run(Sentinel, async |mut f| {
+        let claim = claim_of(&f.connect(Client::builder("redis://redis-0a")).await).await;
+        sleep(SECOND).await;
+        f.deployment.replace_primary(0).await;
+        f.world.network().set_primary(0, None);
+        f.reset(&f.connections()[..1]);
+        sleep(MOMENT * 2).await;
+        increment(&claim).await.unwrap();
+        assert_eq!([0, 1].map(|server| f.has(server, "count:{a}")), [false, true]);
+    });
+}
+
+#[test]
+fn a_silently_dropped_connection_is_replaced_without_disturbing_the_locks() {
+    // A caller with a shorter timeout drops each call before it can time out.
+    for own_timeout in [LONG, MOMENT] {
+        Fixture::run(Standalone, async |f| {
+            let client = f.connect(f.builder().without_push()).await;
+            assert_eq!(f.connections().len(), 2, "the fence's connection opens at its first use");
+            let claim = claim_of(&client).await;
+            let of_locks = f.connections()[..2].to_vec();
+            let of_fence = f.connections()[2];
+            f.world.network().make_half_open(of_fence);
+            let write =
+                async { while !matches!(timeout(own_timeout, increment(&claim)).await, Ok(Ok(_))) {} };
+            let use_lock = async {
+                let lock = client.lock("a").unwrap();
+                for _ in 0..15 {
+                    release(within(MOMENT, hold(&lock)).await).await;
+                    sleep(MOMENT).await;
+                }
+            };
+            join!(within(SECOND * 2, write), use_lock);
+            assert_eq!(f.connections()[..2], of_locks);
+            assert_eq!(f.connections().len(), 3);
+        });
+    }
+}
+
+#[test]
+fn no_write_runs_twice_and_each_error_says_whether_it_may_have_run() {
+    Fixture::run(Cluster, async |mut f| {
+        let claim = claim_of(&f.connect(f.builder()).await).await;
+        let mut rng = f.world.rng();
+        f.world.network().on_request(f.process.host, move |name| {
+            let faults = [
+                RequestFault::Lost,
+                RequestFault::ReplyLost,
+                RequestFault::Delayed(SECOND * 2),
+                RequestFault::ResetAndDelayed(MOMENT),
+                RequestFault::ScriptsFlushed,
+            ];
+            faults.get(rng.usize(..40)).copied().filter(|_| name.starts_with(b"EVAL"))
+        });
+        let counter = |index| format!("count:{{a}}:{index}");
+        let write = async |index| {
+            sleep(ms(50) * index).await;
+            call(&claim, FencedCommand::new("INCR").key(counter(index))).await
+        };
+        let migration = async {
+            sleep(SECOND * 5).await;
+            f.deployment.reshard("a", 20).await;
+        };
+        let (results, ()) = join!(join_all((0..400).map(write)), migration);
+        f.world.network().on_request(f.process.host, |_| None);
+        sleep(SECOND * 5).await;
+        let mut outcomes = std::collections::BTreeSet::new();
+        for (index, result) in (0..).zip(results) {
+            let runs =
+                call(&claim, FencedCommand::new("GET").key(counter(index))).await.unwrap().unwrap_or(0);
+            let outcome = match &result {
+                Ok(_) => "ok",
+                Err(error) => error.details().rsplit("; ").next().unwrap(),
+            };
+            outcomes.insert((outcome.to_owned(), runs));
+        }
+        let expected = [
+            ("ok", 1),
+            ("the command has not run", 0),
+            ("the command may or may not have run", 0),
+            ("the command may or may not have run", 1),
+        ];
+        assert_eq!(outcomes, expected.map(|(outcome, runs)| (outcome.to_owned(), runs)).into());
+    });
+}
+
+#[test]
+fn one_deadline_covers_connecting_loading_the_script_and_redirections() {
+    Fixture::run(Cluster, async |f| {
+        let claim = claim_of(&f.connect(f.builder()).await).await;
+        let source = f.deployment.primaries()[SHARD];
+        let limit = SECOND + ms(2);
+
+        f.admin(source..source + 1, &["SCRIPT", "FLUSH"]);
+        sleep(MOMENT).await;
+        f.world.network().machines[source].request_delay = ms(600);
+        assert_error(within(limit, increment(&claim)).await, &FredKind::Timeout, &["may or may not"]);
+        sleep(SECOND * 5).await;
+
+        f.reset(&f.connections());
+        sleep(ms(10)).await;
+        assert_error(
+            within(limit, increment(&claim)).await,
+            &FredKind::IO,
+            &["no connection", "has not run"],
+        );
+        f.world.network().machines[source].request_delay = Duration::ZERO;
+        sleep(SECOND * 5).await;
+
+        let slot = fred::util::redis_keyslot(b"a");
+        f.deployment
+            .change_view(source, |view| drop(view.migrating.insert(slot, "redis-0a:6379".to_owned())));
+        let result = within(limit, call(&claim, set("new key"))).await;
+        assert_error(result, &FredKind::Cluster, &["still moving slot", "has not run"]);
+    });
+}
+
+#[test]
+fn a_delayed_write_does_not_run_after_one_on_the_next_connection() {
+    Fixture::run(Standalone, async |f| {
+        let claim = claim_of(&f.connect(f.builder()).await).await;
+        inject(&f, RequestFault::Delayed(SECOND * 5));
+        call(&claim, set("1")).await.unwrap_err();
+        call(&claim, set("2")).await.unwrap();
+        sleep(SECOND * 10).await;
+        assert_eq!(call(&claim, FencedCommand::new("GET").key("value:{a}")).await.unwrap(), Some(2));
+    });
+}
+
+#[test]
+fn a_slow_write_is_not_cut_off_and_none_overtakes_it() {
+    Fixture::run(Standalone, async |f| {
+        let fence = f.connect(f.builder()).await.redis_fence("a").unwrap();
+        let hasty = claim(&fence).await;
+        let patient = claim(&fence.timeout(LEASE)).await;
+        inject(&f, RequestFault::Delayed(SECOND * 20));
+        let (first, ()) = join!(biased; increment(&patient), write_eventually(&hasty));
+        assert_eq!(first.unwrap(), Some(1));
+    });
+}
+
+#[test]
+fn the_bytes_in_flight_are_bounded_and_unpolled_calls_block_no_others() {
+    Fixture::run(Standalone, async |f| {
+        let claim = claim_of(&f.connect(f.builder()).await).await;
+        let megabyte = || set(vec![b'x'; 1 << 20]);
+        let (sent, mut received) = tokio::sync::mpsc::unbounded_channel();
+        f.world.network().on_request(f.process.host, move |name| {
+            name.starts_with(b"EVAL").then(|| sent.send(()));
+            None
+        });
+        f.freeze(0..1, true);
+        let mut unpolled: Vec<_> = (0..20).map(|_| Box::pin(call(&claim, megabyte()))).collect();
+        unpolled.iter_mut().for_each(|call| assert!(call.now_or_never().is_none()));
+        for _ in 0..20 {
+            assert_pending(ms(10), call(&claim, megabyte())).await;
+        }
+        let in_flight = std::iter::from_fn(|| received.try_recv().ok()).count();
+        assert!((1..=16).contains(&in_flight), "{in_flight} MiB");
+        f.freeze(0..1, false);
+        for result in join_all((0..20).map(|_| call(&claim, megabyte()))).await {
+            result.unwrap();
+        }
+    });
+}
+
+#[test]
+fn during_an_outage_the_fence_names_the_cause_and_leaves_reconnecting_to_the_locks() {
+    Fixture::run(Standalone, async |f| {
+        let client = f.connect(f.builder()).await;
+        let attempts_in_outage = async || {
+            f.refuse_logins(0, true);
+            f.reset(&f.connections());
+            f.take_attempts();
+            sleep(LEASE).await;
+            f.take_attempts()
+        };
+        let without_fence = attempts_in_outage().await;
+        f.refuse_logins(0, false);
+        sleep(SECOND * 5).await;
+        let claim = claim_of(&client).await;
+        let with_fence = attempts_in_outage().await;
+        assert!(with_fence < without_fence * 3 / 2, "{with_fence} attempts instead of {without_fence}");
+        assert_error(increment(&claim).await, &FredKind::Auth, &["rejected the user name or password"]);
+        f.refuse_logins(0, false);
+        within(SECOND * 3, write_eventually(&claim)).await;
+    });
+}
+
+#[test]
+fn a_claim_keeps_its_client_alive() {
+    Fixture::run(Standalone, async |f| {
+        let claim = claim_of(&f.connect(f.builder()).await).await;
+        sleep(LEASE).await;
+        increment(&claim).await.unwrap();
+        drop(claim);
+        sleep(SECOND).await;
+        assert_eq!((f.connections().len(), f.process.task_count()), (0, 0));
+    });
+}
+
+#[test]
+fn the_fence_works_while_its_client_is_closing_and_then_fails_at_once() {
+    Fixture::run(Standalone, async |f| {
+        let client = f.connect(f.builder()).await;
+        let lock = client.lock("a").unwrap();
+        f.process.spawn(async move { drop(lock.run_spawned(async |_| sleep(SECOND * 5).await).await) });
+        sleep(MOMENT).await;
+        let write = async {
+            sleep(SECOND).await;
+            let claim = claim_of(&client).await;
+            increment(&claim).await.unwrap();
+            claim
+        };
+        let (claim, ()) = join!(write, client.close_within(LEASE));
+        assert_error(
+            increment(&claim).now_or_never().unwrap(),
+            &FredKind::Canceled,
+            &["the client is closed"],
+        );
+        sleep(MOMENT).await;
+        assert_eq!(f.connections().len(), 0);
+    });
+}

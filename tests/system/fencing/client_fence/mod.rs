@@ -1,0 +1,63 @@
+//! Tests `Client::redis_fence` on real servers. The simulation tests its timing and its faults.
+
+mod export;
+mod replies;
+mod topologies;
+
+use leasehold::{Client, ErrorKind, Token};
+use leasehold_fencing::{FencedCommand, RedisClaim, RedisFence};
+use leasehold_testkit::{Server, eventually};
+use leasehold_tests::COMMAND_TIMEOUT;
+
+use crate::support::TIMEOUT;
+
+pub(crate) fn fence_of(client: &Client) -> RedisFence {
+    client.redis_fence("job").unwrap().timeout(COMMAND_TIMEOUT)
+}
+
+/// Claims a mark whose key starts with `stem`, which must have a hash tag.
+pub(crate) async fn claim(fence: &RedisFence, stem: &str) -> RedisClaim {
+    fence.claim(&Token::new("job", 7, [1; 16]).unwrap(), format!("{stem}:mark")).await.unwrap()
+}
+
+fn increment(stem: &str) -> FencedCommand {
+    FencedCommand::new("INCR").key(format!("{stem}:count"))
+}
+
+pub(crate) async fn write_eventually(claim: &RedisClaim, stem: &str) {
+    eventually("a fenced write succeeds", TIMEOUT, async || claim.call(increment(stem)).await.is_ok()).await;
+}
+
+#[tokio::test]
+async fn no_prefix_is_added_and_the_database_is_that_of_the_client() {
+    let server = Server::dedicated().await;
+    let client =
+        Client::builder(&format!("{}/3", server.admin_url())).prefix("app:").connect().await.unwrap();
+    let guard = client.lock("job").unwrap().acquire().await.unwrap();
+    let fence = client.redis_fence("app:job").unwrap().timeout(COMMAND_TIMEOUT);
+    fence.claim_and_call(&guard.token(), "mark", increment("data")).await.unwrap();
+    let mut admin = server.admin().await;
+    admin.call(&["SELECT", "3"]).await;
+    assert_eq!(admin.call(&["EXISTS", "mark", "data:count"]).await.int(), 2);
+}
+
+#[test]
+fn the_fence_works_after_the_runtime_that_connected_it_has_ended() {
+    let first = leasehold_tests::current_thread_runtime();
+    let server = first.block_on(Server::dedicated());
+    let client = first.block_on(Client::connect(&server.admin_url())).unwrap();
+    let claim = first.block_on(claim(&fence_of(&client), "{a}"));
+    drop(first);
+    let reply = leasehold_tests::current_thread_runtime().block_on(claim.call(increment("{a}")));
+    assert_eq!(reply.unwrap().as_u64(), Some(1));
+
+    let without_runtime = futures_util::FutureExt::now_or_never(claim.call(increment("{a}")));
+    let error = without_runtime.unwrap().unwrap_err();
+    assert!(error.to_string().contains("needs a tokio runtime"), "{error}");
+}
+
+#[tokio::test]
+async fn an_in_memory_client_has_no_fence() {
+    let error = leasehold::memory::Store::new().client().redis_fence("job").unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Invalid, "{error}");
+}

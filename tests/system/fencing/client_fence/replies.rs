@@ -1,0 +1,72 @@
+//! Error replies reach the caller as they do through `RedisFence::connect`.
+
+use fred::types::config::Config;
+use leasehold::Client;
+use leasehold_fencing::{FenceError, FencedCommand, RedisClaim, RedisFence};
+use leasehold_testkit::{Fault, Proxy, Server};
+use leasehold_tests::COMMAND_TIMEOUT;
+
+use super::{claim, fence_of, increment};
+
+async fn error_of(claim: &RedisClaim, command: FencedCommand) -> (fred::error::ErrorKind, String) {
+    let Err(FenceError::Store(error)) = claim.call(command).await else {
+        panic!("the command has not failed")
+    };
+    (error.kind().clone(), error.details().to_owned())
+}
+
+#[tokio::test]
+async fn error_replies_keep_their_kind_and_text() {
+    let server = Server::builder().dedicated().acl("~* &* +@all -lpush").start().await;
+    let config = Config::from_url(&server.url()).unwrap();
+    let connected =
+        claim(&RedisFence::connect(config, "job").await.unwrap().timeout(COMMAND_TIMEOUT), "{a}").await;
+    let claim = claim(&fence_of(&Client::connect(&server.url()).await.unwrap()), "{a}").await;
+    let create_group =
+        FencedCommand::new("XGROUP").arg("CREATE").key("stream").arg("group").arg("$").arg("MKSTREAM");
+    claim.call(create_group.clone()).await.unwrap();
+    for (command, part) in [
+        (create_group, "BUSYGROUP"),
+        (FencedCommand::new("INCR").key("stream"), "WRONGTYPE"),
+        (FencedCommand::new("LPUSH").key("list").arg("x"), "run"),
+        (FencedCommand::new("NOSUCH"), "command"),
+    ] {
+        let error = error_of(&claim, command.clone()).await;
+        assert!(error.1.contains(part), "{error:?}");
+        assert_eq!(error, error_of(&connected, command).await);
+    }
+}
+
+#[tokio::test]
+async fn only_a_leading_code_affects_the_routing() {
+    let server = Server::builder().dedicated().acl("~* &* +@all").start().await;
+    let proxy = Proxy::to(&server);
+    let client = Client::builder(&proxy.url()).command_timeout(COMMAND_TIMEOUT).connect().await.unwrap();
+    let claim = claim(&fence_of(&client), "{a}").await;
+    let (connections, mut used) = tokio::sync::mpsc::unbounded_channel();
+    let mut answer = async |reply: &str| {
+        let mut fault = Some(Fault::Answered(format!("-{reply}\r\n")));
+        let connections = connections.clone();
+        proxy.on_request(move |request| {
+            request.script?;
+            connections.send(request.conn).unwrap();
+            fault.take()
+        });
+        assert_eq!(error_of(&claim, increment("{a}")).await.1, reply);
+        // A replacement of the connection would be open by now.
+        tokio::time::sleep(leasehold_tests::ms(200)).await;
+        std::iter::from_fn(|| used.try_recv().ok()).collect::<Vec<_>>()
+    };
+    let first = answer("ERR no such group 'MOVED 1 127.0.0.1:1'").await;
+    for reply in
+        ["NOGROUP READONLY MASTERDOWN", "BUSY Redis is busy", "ASKED 1 127.0.0.1:1", "no upstream host"]
+    {
+        assert_eq!(answer(reply).await, first, "{reply}");
+    }
+    let of_redis_6 =
+        "ERR Error running script (call to f_0): @user_script:1: @user_script: 1: -READONLY You can't write";
+    leasehold_testkit::eventually("the connection is replaced", super::TIMEOUT, async || {
+        answer(of_redis_6).await != first
+    })
+    .await;
+}
