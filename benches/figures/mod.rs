@@ -2,7 +2,6 @@
 
 mod arrivals;
 mod capacity;
-mod cluster;
 mod costs;
 mod crash;
 mod drivers;
@@ -16,10 +15,8 @@ mod orders;
 mod overload;
 mod peers;
 mod probe;
-mod requests;
 mod sale;
 mod server_cost;
-mod spawned;
 mod suite;
 mod waiting;
 
@@ -58,12 +55,10 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 15] = [
+pub(crate) const BENCHMARKS: [Benchmark; 12] = [
     Benchmark::new("peers_delayed", 330, |results| Box::pin(peers::delayed(results))).installing(),
     Benchmark::new("peers_loopback", 300, |results| Box::pin(peers::loopback(results))).installing(),
-    Benchmark::new("cluster", 50, |results| Box::pin(cluster::measure(results))).installing(),
     Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
-    Benchmark::new("requests", 280, |results| Box::pin(requests::measure(results))).beside(&requests::PEERS),
     Benchmark::new("overload", 220, |results| Box::pin(overload::measure(results))).beside(&overload::PEERS),
     Benchmark::new("arrivals", 220, |results| Box::pin(arrivals::measure(results))).beside(&arrivals::PEERS),
     Benchmark::new("fleets", 260, |results| Box::pin(fleets::measure(results))).beside(&fleets::PEERS),
@@ -74,5 +69,4 @@ pub(crate) const BENCHMARKS: [Benchmark; 15] = [
     Benchmark::new("waiting", 130, |results| Box::pin(waiting::measure(results))),
     Benchmark::new("capacity", 115, |results| Box::pin(capacity::measure(results))),
     Benchmark::new("costs", 20, |results| Box::pin(costs::measure(results))),
-    Benchmark::new("spawned", 25, |results| Box::pin(spawned::measure(results))),
 ];

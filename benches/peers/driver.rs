@@ -12,7 +12,6 @@ use tokio::time::timeout;
 use super::clock::now;
 use super::libraries::{BASELINE_VARIABLE, Peer};
 use super::peer::Failure;
-use super::release::Release;
 use super::rush::{Rush, Tally};
 use super::sale::{Sale, Sales};
 
@@ -108,19 +107,6 @@ impl Driver {
     ) -> Result<Duration, Failure> {
         self.send(&format!("shared {lock} {tasks} {count}")).await?;
         Ok(Duration::from_nanos(self.expect_reply("pairs", TIMEOUT).await?.parse()?))
-    }
-
-    /// Times `count` requests, shared among `tasks` tasks, until the last release has ended. Each request has its
-    /// own lock.
-    pub(crate) async fn requests(
-        &mut self,
-        lock: &str,
-        tasks: u32,
-        count: u32,
-        release: Release,
-    ) -> Result<Duration, Failure> {
-        self.send(&format!("requests {lock} {tasks} {count} {release:?}")).await?;
-        Ok(Duration::from_nanos(self.expect_reply("requests", TIMEOUT).await?.parse()?))
     }
 
     /// Makes `tasks` tasks take turns holding one lock until the time `until`. Each task's last turn may begin later.

@@ -12,8 +12,6 @@ mod clock;
 mod peer;
 #[path = "cargo/src/protocol.rs"]
 mod protocol;
-#[path = "cargo/src/release.rs"]
-mod release;
 #[path = "cargo/src/rush.rs"]
 mod rush;
 #[path = "cargo/src/sale.rs"]
@@ -29,7 +27,6 @@ pub(crate) use self::clock::now;
 pub(crate) use self::driver::{Driver, Turn};
 pub(crate) use self::leasehold::serve;
 pub(crate) use self::libraries::{LEASEHOLD, Peer, baseline, install, peers};
-pub(crate) use self::release::Release;
 pub(crate) use self::rush::{Rush, Tally, Wait};
 pub(crate) use self::sale::{Sale, Sales};
 pub(crate) use self::timer::Timer;

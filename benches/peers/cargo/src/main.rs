@@ -7,7 +7,6 @@ mod clock;
 mod distkit;
 mod peer;
 mod protocol;
-mod release;
 mod rlock;
 mod rslock;
 mod rush;

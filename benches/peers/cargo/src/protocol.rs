@@ -1,7 +1,6 @@
 //! The driver protocol of `benches/peers/README.md`, for any Rust library.
 
 use std::fmt::Write as _;
-use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::{AsyncBufReadExt, BufReader, Lines, Stdin, stdin};
@@ -10,7 +9,6 @@ use tokio::time::{sleep, timeout};
 
 use super::clock::now;
 use super::peer::{Failure, LEASE, Peer};
-use super::release::Release;
 use super::rush::{Rush, Tally, Wait};
 use super::sale::Sale;
 use super::shop;
@@ -18,30 +16,27 @@ use super::timer::Timer;
 
 /// Runs commands from standard input until it ends.
 pub(crate) async fn serve<P: Peer>(name: &str, version: &str, url: &str) -> Result<(), Failure> {
-    let client = Arc::new(P::connect(url, LEASE).await?);
+    let client = P::connect(url, LEASE).await?;
     println!("ready {name} {version}");
     let mut commands = BufReader::new(stdin()).lines();
     while let Some(line) = commands.next_line().await? {
         let arguments: Vec<&str> = line.split_whitespace().collect();
         let result = match arguments.as_slice() {
             ["pairs", lock, tasks, count] => {
-                pairs(&*client, |task| format!("{lock}-{task}"), tasks.parse()?, count.parse()?).await
+                pairs(&client, |task| format!("{lock}-{task}"), tasks.parse()?, count.parse()?).await
             }
             ["shared", lock, tasks, count] => {
-                pairs(&*client, |_| (*lock).to_owned(), tasks.parse()?, count.parse()?).await
-            }
-            ["requests", lock, tasks, count, release] => {
-                requests(&client, lock, tasks.parse()?, count.parse()?, release.parse()?).await
+                pairs(&client, |_| (*lock).to_owned(), tasks.parse()?, count.parse()?).await
             }
             ["turns", lock, tasks, hold, until] => {
                 let hold = Duration::from_micros(hold.parse()?);
-                turns(&*client, lock, tasks.parse()?, hold, until.parse()?).await
+                turns(&client, lock, tasks.parse()?, hold, until.parse()?).await
             }
             ["rush", lock, tasks, hold, wait, limit, from, until] => {
                 let [hold, limit] = [hold.parse()?, limit.parse()?].map(Duration::from_micros);
                 let (tasks, wait, from, until) =
                     (tasks.parse()?, wait.parse()?, from.parse()?, until.parse()?);
-                rush(&*client, lock, Rush { tasks, hold, wait, limit, from, until }).await
+                rush(&client, lock, Rush { tasks, hold, wait, limit, from, until }).await
             }
             ["sale", arguments @ ..] => {
                 shop::run::<P>(Sale::parse(arguments)?, url).await.map(|sales| println!("sale {sales}"))
@@ -84,59 +79,6 @@ async fn pairs<P: Peer>(
         result??;
     }
     println!("pairs {}", now() - started);
-    Ok(())
-}
-
-async fn requests<P: Peer>(
-    client: &Arc<P>,
-    lock: &str,
-    tasks: u64,
-    count: u64,
-    release: Release,
-) -> Result<(), Failure> {
-    let started = now();
-    let mut running = JoinSet::new();
-    for task in 0..tasks {
-        // These shares add up to `count`.
-        let share = (count + task) / tasks;
-        running.spawn(make_requests(Arc::clone(client), format!("{lock}-{task}"), share, release));
-    }
-    while let Some(result) = running.join_next().await {
-        result??;
-    }
-    println!("requests {}", now() - started);
-    Ok(())
-}
-
-/// Runs one task's requests, and waits until their locks are released.
-async fn make_requests<P: Peer>(
-    client: Arc<P>,
-    prefix: String,
-    count: u64,
-    release: Release,
-) -> Result<(), Failure> {
-    let mut spawned = Vec::new();
-    let mut last_dropped = None;
-    for request in 0..count {
-        let lock = client.lock(&format!("{prefix}-{request}"))?;
-        let guard = P::acquire(&lock).await?;
-        match release {
-            Release::Awaited => P::release(guard).await?,
-            Release::Spawned => spawned.push(tokio::spawn(P::release(guard))),
-            Release::Dropped => {
-                drop(guard);
-                last_dropped = Some(lock);
-            }
-        }
-    }
-    for task in spawned {
-        task.await??;
-    }
-    if let Some(lock) = last_dropped {
-        // A dropped guard leaves nothing to await. leasehold sends such releases in order, so the last lock is free
-        // only when it has sent them all.
-        P::release(P::acquire(&lock).await?).await?;
-    }
     Ok(())
 }
 

@@ -58,13 +58,10 @@ func Serve(module string, connect Connect) {
 
 func command(client Client, connect Connect, url string, commands *bufio.Scanner) error {
 	line := commands.Text()
-	var name, release string
+	var name string
 	var tasks, count, hold, until, lease int64
 	if n, _ := fmt.Sscanf(line, "pairs %s %d %d", &name, &tasks, &count); n == 3 {
 		return pairs(client, name, tasks, count)
-	}
-	if n, _ := fmt.Sscanf(line, "requests %s %d %d %s", &name, &tasks, &count, &release); n == 4 {
-		return requests(client, name, tasks, count, release)
 	}
 	if n, _ := fmt.Sscanf(line, "turns %s %d %d %d", &name, &tasks, &hold, &until); n == 4 {
 		return turns(client, name, tasks, time.Duration(hold)*time.Microsecond, until)
@@ -100,35 +97,6 @@ func pairs(client Client, name string, tasks, count int64) error {
 	})
 	if err == nil {
 		fmt.Println("pairs", now()-began)
-	}
-	return err
-}
-
-func requests(client Client, name string, tasks, count int64, release string) error {
-	if release != "Awaited" && release != "Spawned" {
-		return errors.New("unsupported release " + release)
-	}
-	started := now()
-	err := together(tasks, func(task int64) error {
-		// These shares add up to `count`.
-		failures := make([]error, (count+task)/tasks)
-		var spawned sync.WaitGroup
-		for request := range failures {
-			held, err := client.Lock(fmt.Sprintf("%s-%d-%d", name, task, request)).Acquire(context.Background())
-			if err != nil {
-				return err
-			}
-			if release == "Spawned" {
-				spawned.Go(func() { failures[request] = held.Release() })
-			} else {
-				failures[request] = held.Release()
-			}
-		}
-		spawned.Wait()
-		return errors.Join(failures...)
-	})
-	if err == nil {
-		fmt.Println("requests", now()-started)
 	}
 	return err
 }

@@ -27,9 +27,6 @@ public final class Driver {
     interface Peer {
         Lock lock(String name);
 
-        /** Starts to release a lock that this thread holds. */
-        Future<?> unlockAsync(Lock lock);
-
         String version();
     }
 
@@ -54,8 +51,6 @@ public final class Driver {
                     case "pairs" -> pairs(client, task -> said[1] + "-" + task, Integer.parseInt(said[2]),
                             Long.parseLong(said[3]));
                     case "shared" -> pairs(client, task -> said[1], Integer.parseInt(said[2]), Long.parseLong(said[3]));
-                    case "requests" -> requests(client, said[1], Integer.parseInt(said[2]), Long.parseLong(said[3]),
-                            said[4]);
                     case "turns" -> turns(client, said[1], Integer.parseInt(said[2]), Long.parseLong(said[3]),
                             Long.parseLong(said[4]));
                     case "rush" -> rush(client.lock(said[1]), Integer.parseInt(said[2]), Long.parseLong(said[3]),
@@ -91,40 +86,6 @@ public final class Driver {
         }
         long ended = Collections.max(together(work));
         System.out.println("pairs " + (ended - began[0]));
-    }
-
-    private static void requests(Peer client, String name, int tasks, long count, String release) throws Exception {
-        if (!release.equals("Awaited") && !release.equals("Spawned")) {
-            throw new IllegalArgumentException("unsupported release " + release);
-        }
-        List<Callable<Long>> work = new ArrayList<>();
-        // The time excludes starting and stopping the threads.
-        long[] started = new long[1];
-        CyclicBarrier start = new CyclicBarrier(tasks, () -> started[0] = System.nanoTime());
-        for (int task = 0; task < tasks; task++) {
-            String prefix = name + "-" + task + "-";
-            // These shares add up to `count`.
-            long share = (count + task) / tasks;
-            work.add(() -> {
-                List<Future<?>> spawned = new ArrayList<>();
-                start.await();
-                for (long request = 0; request < share; request++) {
-                    Lock lock = client.lock(prefix + request);
-                    lock.lock();
-                    if (release.equals("Spawned")) {
-                        spawned.add(client.unlockAsync(lock));
-                    } else {
-                        lock.unlock();
-                    }
-                }
-                for (Future<?> unlock : spawned) {
-                    unlock.get();
-                }
-                return System.nanoTime();
-            });
-        }
-        long ended = Collections.max(together(work));
-        System.out.println("requests " + (ended - started[0]));
     }
 
     private static void turns(Peer client, String name, int tasks, long hold, long until) throws Exception {

@@ -1,10 +1,7 @@
-import java.net.URI;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Future;
 import java.util.concurrent.locks.Lock;
 import org.redisson.Redisson;
-import org.redisson.api.RLock;
 import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
 
@@ -23,16 +20,7 @@ final class RedissonPeer implements Driver.Peer {
 
     RedissonPeer(String url, long lease, boolean fair) {
         Config config = new Config().setLockWatchdogTimeout(lease);
-        if (url.startsWith("redis-cluster://")) {
-            URI seed = URI.create(url);
-            String[] login = seed.getUserInfo().split(":", 2);
-            config.useClusterServers()
-                    .addNodeAddress("redis://" + seed.getHost() + ":" + seed.getPort())
-                    .setUsername(login[0])
-                    .setPassword(login[1]);
-        } else {
-            config.useSingleServer().setAddress(url);
-        }
+        config.useSingleServer().setAddress(url);
         this.client = Redisson.create(config);
         this.fair = fair;
         this.lease = lease;
@@ -54,11 +42,6 @@ final class RedissonPeer implements Driver.Peer {
         String[] parts = nameAndOption.split("\\?permits=");
         int permits = parts.length > 1 ? Integer.parseInt(parts[1]) : 1;
         return new RedissonPermit(client.getPermitExpirableSemaphore(parts[0]), permits, lease);
-    }
-
-    @Override
-    public Future<?> unlockAsync(Lock lock) {
-        return ((RLock) lock).unlockAsync();
     }
 
     @Override
