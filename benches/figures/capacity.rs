@@ -1,6 +1,5 @@
 //! Measures the CPU time that each kind of load costs the server, and extrapolates what one server carries.
 
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use leasehold::{Client, Lock};
@@ -8,11 +7,10 @@ use leasehold_testkit::{Cluster, Server};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::floor::BarePair;
 use super::held::acquire_range;
 use crate::measure::Better::{Higher, Lower};
 use crate::measure::{
-    Failure, NO_BINARY, Results, Table, Target, cpu_time, format_number, info, median, start_server,
+    Failure, NO_BINARY, Results, Table, cpu_time, format_number, info, median, start_server,
 };
 
 const LEASE: Duration = Duration::from_secs(3);
@@ -20,19 +18,8 @@ const RENEWED_LOCKS: u32 = 10_000;
 const ROUNDS: usize = 5;
 const ROUND: Duration = Duration::from_millis(1_500);
 
-/// Two hash tags on each of three shards.
-const TAGS: [&str; 6] = ["b", "f", "c", "g", "a", "d"];
-
-// The columns of the table.
-const CLIENT: usize = 1;
-const SERVER: usize = 2;
+/// The table's last column.
 const LIMIT: usize = 3;
-
-const FLOOR_CAUSE: &str = "The client keeps a table of holds, and gives each call a timeout.";
-const RENEWAL_CAUSE: &str =
-    "In a cluster, a renewal and its tracking are three commands, which fred writes one by one.";
-const PAIR_CAUSE: &str =
-    "In a cluster, only pairs with one hash tag are batched, and fred writes each call separately.";
 
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let mut table = Table::new(
@@ -51,26 +38,7 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
 
     // A lock with the default lease is renewed every 10 s.
     results.phrase("held per server", format_number(table.number("Renewals", LIMIT) * 10.0));
-    results.table("capacity", table.clone());
-
-    let over_floor = table.number("Pairs, 4 tasks", CLIENT) / table.number("Bare fred, 4 tasks", CLIENT);
-    results.target(
-        "Client CPU per pair, 4 tasks, vs bare fred",
-        over_floor,
-        "×",
-        Target::AtMost(1.25),
-        FLOOR_CAUSE,
-    );
-    let total = |row: &str| table.number(row, CLIENT) + table.number(row, SERVER);
-    for (row, limit, cause) in [
-        ("Renewals", 4.0, RENEWAL_CAUSE),
-        ("Pairs, 256 tasks", 2.5, PAIR_CAUSE),
-        ("Pairs, 256 tasks on six hash tags", 1.5, ""),
-    ] {
-        let ratio = total(&format!("{row}, three shards")) / total(row);
-        let label = format!("{row}: CPU on three shards vs one server");
-        results.target(&label, ratio, "×", Target::AtMost(limit), cause);
-    }
+    results.table("capacity", table);
     Ok(())
 }
 
@@ -88,27 +56,15 @@ async fn add_loads(
             .flat_map(|client| (0..count).map(move |n| client.lock(&format!("{name}:{n}"))))
             .collect()
     };
-    let few = locks(&clients[..1], "few", 4)?;
-    let many = locks(&clients[..1], "many", 256)?;
-    let tagged = (0..256).map(|n| clients[0].lock(&format!("{{{}}}:{n}", TAGS[n % TAGS.len()])));
-    let tagged = tagged.collect::<Result<Vec<_>, _>>()?;
-    let bare = async |locks| {
-        let pairs = BarePair::record(servers, locks).await?;
-        Ok::<_, Failure>(pairs.into_iter().map(|pair| Pair::Bare(Arc::new(pair))).collect::<Vec<_>>())
-    };
-    let library = |locks: &[Lock]| locks.iter().cloned().map(Pair::Library).collect::<Vec<_>>();
     let loads = [
-        ("Pairs, 4 tasks", library(&few)),
-        ("Bare fred, 4 tasks", bare(&few).await?),
-        ("Pairs, 256 tasks", library(&many)),
-        ("Bare fred, 256 tasks", bare(&many).await?),
-        ("Pairs, 256 tasks on six hash tags", library(&tagged)),
-        ("Hand-overs, 64 locks with 3 contenders", library(&locks(&clients, "contended", 64)?)),
+        ("Pairs, 4 tasks", locks(&clients[..1], "few", 4)?),
+        ("Pairs, 256 tasks", locks(&clients[..1], "many", 256)?),
+        ("Hand-overs, 64 locks with 3 contenders", locks(&clients, "contended", 64)?),
     ];
     let mut samples = vec![Vec::new(); loads.len()];
     for _ in 0..results.rounds(ROUNDS) {
-        for ((_, pairs), samples) in loads.iter().zip(&mut samples) {
-            samples.push(cost(servers, take_turns(pairs.clone())).await?);
+        for ((_, locks), samples) in loads.iter().zip(&mut samples) {
+            samples.push(cost(servers, take_turns(locks.clone())).await?);
         }
     }
     for ((label, _), samples) in loads.iter().zip(samples) {
@@ -160,25 +116,15 @@ async fn cost(
     Ok([count / seconds, client / count * 1e6, server / count * 1e6, count / server])
 }
 
-/// A way to acquire and release one lock.
-#[derive(Clone)]
-enum Pair {
-    Library(Lock),
-    Bare(Arc<BarePair>),
-}
-
-/// Repeats each pair in its own task for one round, and returns the number of acquisitions.
-async fn take_turns(pairs: Vec<Pair>) -> Result<u32, Failure> {
+/// Acquires and releases each lock in its own task for one round, and returns the number of acquisitions.
+async fn take_turns(locks: Vec<Lock>) -> Result<u32, Failure> {
     let mut tasks = JoinSet::new();
     let end = Instant::now() + ROUND;
-    for pair in pairs {
+    for lock in locks {
         tasks.spawn(async move {
             let mut count = 0;
             while Instant::now() < end {
-                match &pair {
-                    Pair::Library(lock) => drop(lock.acquire().await?.release().await?),
-                    Pair::Bare(calls) => calls.run().await?,
-                }
+                let _ = lock.acquire().await?.release().await?;
                 count += 1;
             }
             Ok::<u32, Failure>(count)

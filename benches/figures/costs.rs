@@ -1,16 +1,15 @@
 //! Measures an uncontended acquire and release of each primitive and on each deployment, in alternating rounds.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use leasehold::{Ack, Client, Error, Lock, QuorumClient};
 use leasehold_testkit::{Replicated, Sentinel, Server};
 
-use super::probe::time_each;
 use crate::measure::Better::Lower;
-use crate::measure::{Failure, NO_BINARY, Results, Table, Target, percentile, start_server};
+use crate::measure::{Failure, NO_BINARY, Results, Table, percentile, start_server};
 
 const ROUNDS: usize = 15;
 const PAIRS: usize = 100;
@@ -58,8 +57,7 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     // Round 0 is a warm-up.
     for round in 0..=results.rounds(ROUNDS) {
         for ((_, pair), times) in pairs.iter().zip(&mut times) {
-            let pair = pair.clone();
-            let samples = time_each(PAIRS, move || pair()).await?;
+            let samples = tokio::spawn(time_round(pair.clone())).await??;
             times.extend(samples.into_iter().filter(|_| round > 0));
         }
     }
@@ -70,10 +68,19 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
         table
             .push(label, [50, 99].map(|percent| percentile(other, percent) / percentile(&times[0], percent)));
     }
-    let ratio = table.number("Numbered permit", 0) / table.number("Semaphore", 0);
     results.table("costs", table);
-    results.target("Numbered permit, p50, vs a semaphore's permit", ratio, "×", Target::AtMost(1.2), "");
     Ok(())
+}
+
+/// Returns the time in seconds of each pair of one round.
+async fn time_round(pair: Pair) -> Result<Vec<f64>, Failure> {
+    let mut times = Vec::with_capacity(PAIRS);
+    for _ in 0..PAIRS {
+        let started = Instant::now();
+        pair().await?;
+        times.push(started.elapsed().as_secs_f64());
+    }
+    Ok(times)
 }
 
 fn lock_pair(lock: Lock) -> Pair {

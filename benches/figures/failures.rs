@@ -2,8 +2,7 @@
 
 use super::drivers::available;
 use super::{crash, loss};
-use crate::measure::{Better, Cell, Failure, Results, Table, Target, median};
-use crate::peers::LEASEHOLD;
+use crate::measure::{Better, Cell, Failure, Results, Table, median};
 
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let peers = available(results).await;
@@ -24,16 +23,6 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
                 f64::NAN.into()
             }
         };
-        if peer.name == LEASEHOLD.name {
-            let worst = takeover.max(notice.number().unwrap_or(f64::INFINITY));
-            results.target(
-                "Takeover after a crash, and notice of a deleted lock",
-                worst,
-                " ms",
-                Target::AtMost(20.0),
-                "",
-            );
-        }
         table.push(peer.name, [takeover.into(), notice]);
     }
     results.table("failures", table);

@@ -1,4 +1,4 @@
-//! The benchmarks. Each one has a file with its measurements, targets and the known causes of misses.
+//! The benchmarks. Each one has a file that describes its method. Their targets are in `report/targets.rs`.
 
 mod arrivals;
 mod capacity;
@@ -7,14 +7,11 @@ mod crash;
 mod drivers;
 mod failures;
 mod fleets;
-mod floor;
 mod held;
 mod loss;
-mod message;
 mod orders;
 mod overload;
 mod peers;
-mod probe;
 mod sale;
 mod server_cost;
 mod suite;
@@ -56,17 +53,17 @@ impl Benchmark {
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
 pub(crate) const BENCHMARKS: [Benchmark; 12] = [
-    Benchmark::new("peers_delayed", 330, |results| Box::pin(peers::delayed(results))).installing(),
-    Benchmark::new("peers_loopback", 300, |results| Box::pin(peers::loopback(results))).installing(),
+    Benchmark::new("peers_delayed", 310, |results| Box::pin(peers::delayed(results))).installing(),
+    Benchmark::new("peers_loopback", 280, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
-    Benchmark::new("overload", 220, |results| Box::pin(overload::measure(results))).beside(&overload::PEERS),
-    Benchmark::new("arrivals", 220, |results| Box::pin(arrivals::measure(results))).beside(&arrivals::PEERS),
-    Benchmark::new("fleets", 260, |results| Box::pin(fleets::measure(results))).beside(&fleets::PEERS),
+    Benchmark::new("overload", 60, |results| Box::pin(overload::measure(results))).beside(&overload::PEERS),
+    Benchmark::new("arrivals", 45, |results| Box::pin(arrivals::measure(results))).beside(&arrivals::PEERS),
+    Benchmark::new("fleets", 60, |results| Box::pin(fleets::measure(results))).beside(&fleets::PEERS),
     Benchmark::new("orders", 320, |results| Box::pin(orders::measure(results))).beside(&orders::PEERS),
     Benchmark::new("server_cost", 160, |results| Box::pin(server_cost::measure(results)))
         .beside(&server_cost::PEERS),
-    Benchmark::new("held", 110, |results| Box::pin(held::measure(results))),
+    Benchmark::new("held", 60, |results| Box::pin(held::measure(results))),
     Benchmark::new("waiting", 130, |results| Box::pin(waiting::measure(results))),
-    Benchmark::new("capacity", 115, |results| Box::pin(capacity::measure(results))),
+    Benchmark::new("capacity", 65, |results| Box::pin(capacity::measure(results))),
     Benchmark::new("costs", 20, |results| Box::pin(costs::measure(results))),
 ];

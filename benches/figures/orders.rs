@@ -3,7 +3,6 @@
 
 use super::sale::{self, Outcome, Settings, Subject};
 use crate::measure::Better::{Higher, Lower};
-use crate::measure::Target::{AtLeast, AtMost};
 use crate::measure::{Band, Cell, Curves, Failure, Results, Scale, Table, format_number};
 
 pub(super) const PEERS: [&str; 1] = ["rslock"];
@@ -39,7 +38,6 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
                 }
             }
         }
-        check_targets(&outcomes, topology, results);
         results.server.clone_from(&outcomes[0].server);
         results.table(&format!("orders, {topology}"), table(&outcomes));
         if !cluster {
@@ -56,27 +54,6 @@ fn loads(quick: bool) -> Vec<Settings> {
     let steady = STEADY_RATES.map(|rate| Settings { rate, ..STEADY });
     let stalled = STALL_RATES.map(|rate| Settings { rate, ..STALLED });
     steady.into_iter().chain(stalled).collect()
-}
-
-fn check_targets(outcomes: &[Outcome], topology: &str, results: &mut Results) {
-    let own = outcomes.iter().filter(|outcome| outcome.settings.subject == Subject::Orders);
-    let steady = own.clone().filter(|outcome| outcome.settings.stall.is_none());
-    let steady_holds: Vec<_> = steady.map(Outcome::holds_per_second).collect();
-    let best = steady_holds.iter().copied().fold(f64::NAN, f64::max);
-    let kept = steady_holds.last().map_or(f64::NAN, |holds| holds / best);
-    let label = format!("Orders, holds at the highest rate vs the best rate ({topology})");
-    results.target(&label, kept, "×", AtLeast(0.9), "");
-
-    for outcome in own {
-        let rate = outcome.settings.rate;
-        // The server can return only to a rate that it serves without a stall.
-        if let Some(seconds) = outcome.seconds_to_full_rate()
-            && f64::from(rate) <= best
-        {
-            let label = format!("Orders, from the end of a stall to the full rate of {rate}/s ({topology})");
-            results.target(&label, seconds, " s", AtMost(3.0), "");
-        }
-    }
 }
 
 fn table(outcomes: &[Outcome]) -> Table {

@@ -19,8 +19,8 @@ use futures_util::future::try_join_all;
 use leasehold_testkit::Admin;
 
 use crate::measure::Better::Lower;
-use crate::measure::{Cell, Failure, Results, Table, Target, info, median, start_server, until_idle};
-use crate::peers::{Driver, LEASEHOLD, Peer, Rush, Tally, Wait, baseline, now, peers};
+use crate::measure::{Cell, Failure, Results, Table, info, median, start_server, until_idle};
+use crate::peers::{Driver, LEASEHOLD, Peer, Rush, Tally, baseline, now, peers};
 
 pub(super) const PEERS: [&str; 1] = ["redisson"];
 
@@ -33,12 +33,6 @@ const LIMIT: Duration = Duration::from_millis(150);
 const WAIT_ROUND: Duration = Duration::from_millis(750);
 /// Outlasts the benchmark, because Redisson does not renew a permit.
 const HOLDER_LEASE: Duration = Duration::from_secs(10 * 60);
-
-// The columns of the table that have targets.
-const PAIR_TIME: usize = 0;
-const SHARED_PAIR_TIME: usize = 2;
-const WAIT_TIME: usize = 4;
-const CROWD_TIME: usize = 6;
 
 #[derive(Clone, Copy)]
 struct Primitive {
@@ -100,9 +94,7 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
         println!("\nWith the baseline:\n\n{}", table(&libraries).markdown());
         libraries.retain(|library| library.name != baseline.name);
     }
-    let table = table(&libraries);
-    check_targets(&table, results);
-    results.table("server cost", table);
+    results.table("server cost", table(&libraries));
     Ok(())
 }
 
@@ -135,28 +127,6 @@ fn table(libraries: &[Library]) -> Table {
         }
     }
     table
-}
-
-fn check_targets(table: &Table, results: &mut Results) {
-    for (operation, column, most) in [("free pair", PAIR_TIME, 2.0), ("refused wait", WAIT_TIME, 1.5)] {
-        let time = |primitive: Primitive| table.number(&primitive.row(LEASEHOLD.name), column);
-        for primitive in [SEMAPHORE, READER, WRITER] {
-            let label = format!("{}, server CPU per {operation} vs the exclusive lock", primitive.name);
-            results.target(&label, time(primitive) / time(LOCK), "×", Target::AtMost(most), "");
-        }
-    }
-    let crowds = PRIMITIVES.map(|primitive| (primitive, "refused wait for a hot lock", CROWD_TIME));
-    for (primitive, operation, column) in
-        crowds.into_iter().chain([(SEMAPHORE, "shared pair", SHARED_PAIR_TIME)])
-    {
-        let [own, peer] =
-            [LEASEHOLD.name, PEERS[0]].map(|library| table.number(&primitive.row(library), column));
-        // Redisson is absent from a quick run, and is reported as missing if it failed.
-        if !peer.is_nan() {
-            let label = format!("{}, server CPU per {operation} vs {}", primitive.name, PEERS[0]);
-            results.target(&label, own / peer, "×", Target::AtMost(0.5), "");
-        }
-    }
 }
 
 /// One library's processes and samples.
@@ -248,7 +218,7 @@ async fn shared_pairs(driver: &mut Driver, lock: &str) -> Result<u32, Failure> {
 async fn refused_waits(driver: &mut Driver, lock: &str, tasks: u32) -> Result<u32, Failure> {
     let from = now();
     let until = from + u64::try_from(WAIT_ROUND.as_nanos())?;
-    let rush = Rush { tasks, hold: LIMIT, wait: Wait::Limited, limit: LIMIT, from, until };
+    let rush = Rush { tasks, hold: LIMIT, limit: LIMIT, from, until };
     let Tally { holds, busy, errors } = driver.rush(lock, rush).await?;
     if holds > 0 || errors > 0 {
         return Err(

@@ -12,37 +12,26 @@ use crate::peers::{Driver, Peer, now};
 
 /// The processes that contend for one lock.
 const PROCESSES: u32 = 4;
-const TASKS: [u32; 2] = [64, 1_024];
+/// The tasks that measure the throughput, each with its own lock.
+const TASKS: u32 = 64;
 const CONTENDERS: [u32; 2] = [8, 100];
 /// The mean hold time on the contended lock.
-pub(super) const HOLD: Duration = Duration::from_millis(1);
+const HOLD: Duration = Duration::from_millis(1);
 const CONTENDED_ROUND: Duration = Duration::from_secs(2);
 const THROUGHPUT_ROUND: Duration = Duration::from_millis(300);
 const LATENCY_ROUND: Duration = Duration::from_millis(600);
 
-/// The columns of [`table`].
-pub(super) mod column {
-    pub(crate) const P50: usize = 0;
-    pub(crate) const P99: usize = 1;
-    pub(crate) const THROUGHPUT: [usize; 2] = [2, 3];
-    pub(crate) const CONTENDED_RATE: [usize; 2] = [4, 6];
-    pub(crate) const CONTENDED_WAIT: [usize; 2] = [5, 7];
-    pub(crate) const GAP: usize = 9;
-}
-
 #[derive(Clone, Copy)]
 enum Workload {
     Latency,
-    /// An index into [`TASKS`].
-    Throughput(usize),
+    Throughput,
     /// An index into [`CONTENDERS`].
     Contended(usize),
 }
 
 /// Each workload and its number of rounds.
-const WORKLOADS: [(Workload, usize); 5] = [
-    (Workload::Throughput(0), 5),
-    (Workload::Throughput(1), 3),
+const WORKLOADS: [(Workload, usize); 4] = [
+    (Workload::Throughput, 5),
     (Workload::Latency, 5),
     (Workload::Contended(0), 2),
     (Workload::Contended(1), 2),
@@ -56,7 +45,7 @@ pub(super) struct Library {
     /// The time of each uncontended acquire and release, in seconds.
     pairs: Vec<f64>,
     /// The pairs per second of each round.
-    pub(super) throughput: [Vec<f64>; 2],
+    pub(super) throughput: Vec<f64>,
     pub(super) contended: [Contention; 2],
     /// The pairs per second in the last round, from which the size of the next one is estimated.
     pace: f64,
@@ -100,7 +89,7 @@ impl Library {
             Self { name, version, drivers, pairs: Vec::new(), throughput, contended, pace: 0.0 };
         // These rounds are a further warm-up.
         library.contend(CONTENDERS[0], CONTENDED_ROUND / 2, &mut Contention::default()).await?;
-        library.pace = library.rate(TASKS[0]).await?;
+        library.pace = library.rate().await?;
         Ok(library)
     }
 
@@ -116,9 +105,9 @@ impl Library {
                     .map(|turns| Duration::from_nanos(turns[1].requested - turns[0].requested));
                 self.pairs.extend(pairs.map(|pair| pair.as_secs_f64()));
             }
-            Workload::Throughput(index) => {
-                self.pace = self.rate(TASKS[index]).await?;
-                self.throughput[index].push(self.pace);
+            Workload::Throughput => {
+                self.pace = self.rate().await?;
+                self.throughput.push(self.pace);
             }
             Workload::Contended(index) => {
                 let mut samples = std::mem::take(&mut self.contended[index]);
@@ -129,11 +118,11 @@ impl Library {
         Ok(())
     }
 
-    /// Returns the pairs per second of `tasks` tasks, each with its own lock.
-    async fn rate(&mut self, tasks: u32) -> Result<f64, Failure> {
+    /// Returns the pairs per second of [`TASKS`] tasks.
+    async fn rate(&mut self) -> Result<f64, Failure> {
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a small positive count")]
-        let count = ((self.pace * THROUGHPUT_ROUND.as_secs_f64()) as u32).max(tasks * 8);
-        let elapsed = self.drivers[0].pairs(&format!("{}-many", self.name), tasks, count).await?;
+        let count = ((self.pace * THROUGHPUT_ROUND.as_secs_f64()) as u32).max(TASKS * 8);
+        let elapsed = self.drivers[0].pairs(&format!("{}-many", self.name), TASKS, count).await?;
         Ok(f64::from(count) / elapsed.as_secs_f64())
     }
 
@@ -161,34 +150,26 @@ pub(super) fn table(libraries: &[Library]) -> Table {
             ("Pair, p50", "ms", Better::Lower),
             ("Pair, p99", "ms", Better::Lower),
             ("Pairs, 64 tasks", "/s", Better::Higher),
-            ("Pairs, 1,024 tasks", "/s", Better::Higher),
-            ("Holds, 8", "/s", Better::Higher),
-            ("p99 wait, 8", "ms", Better::Lower),
             ("Holds, 100", "/s", Better::Higher),
-            ("p99 wait, 100", "ms", Better::Lower),
             ("Longest wait, 100", "ms", Better::Lower),
             ("Gap, p50", "ms", Better::Lower),
         ],
     );
     for Library { name, pairs, throughput, contended, .. } in libraries {
         let millis = |samples: &[f64], percent| Cell::from(percentile(samples, percent) * 1e3);
-        let mut cells = vec![millis(pairs, 50), millis(pairs, 99)];
-        cells.extend(throughput.iter().map(|rates| Cell::from(median(rates))));
-        for Contention { rates, waits, starves, .. } in contended {
-            cells.push((rates.iter().sum::<f64>() / float(rates.len())).into());
-            cells.push(if *starves { Cell::Text("starves".into()) } else { millis(waits, 99) });
-        }
-        cells.push(if contended[1].starves {
-            Cell::Text("starves".into())
-        } else {
-            millis(&contended[1].waits, 100)
-        });
-        // The length of a round limits the gaps of a starving contender.
-        cells.push(if contended[0].starves {
-            Cell::Text("starves".into())
-        } else {
-            millis(&contended[0].gaps, 50)
-        });
+        // The length of a round limits the waits and the gaps of a starving contender.
+        let unless_starving = |contention: &Contention, cell| {
+            if contention.starves { Cell::Text("starves".into()) } else { cell }
+        };
+        let [few, many] = contended;
+        let cells = [
+            millis(pairs, 50),
+            millis(pairs, 99),
+            median(throughput).into(),
+            (many.rates.iter().sum::<f64>() / float(many.rates.len())).into(),
+            unless_starving(many, millis(&many.waits, 100)),
+            unless_starving(few, millis(&few.gaps, 50)),
+        ];
         table.push(name, cells);
     }
     table

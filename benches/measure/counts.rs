@@ -11,10 +11,6 @@ pub(crate) struct Info {
     pub(crate) cpu_time: f64,
     /// The number of commands, including those that scripts ran.
     pub(crate) commands: f64,
-    /// The number of script calls.
-    pub(crate) scripts: f64,
-    /// The time spent in them, in seconds.
-    pub(crate) script_time: f64,
 }
 
 /// Runs `INFO`.
@@ -22,18 +18,10 @@ pub(crate) async fn info(admin: &mut Admin) -> Info {
     let text = admin.call(&["INFO", "all"]).await.text();
     let line = |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
     let number = |value: Option<&str>| value.and_then(|value| value.trim().parse().ok()).unwrap_or(0.0);
-    let scripts = |name: &str| {
-        number(
-            line("cmdstat_evalsha")
-                .and_then(|line| line.split(',').find_map(|field| field.strip_prefix(name))),
-        )
-    };
     let calls = text.lines().filter_map(|line| line.strip_prefix("cmdstat_")?.split_once(":calls="));
     Info {
         memory: number(line("used_memory")),
         cpu_time: number(line("used_cpu_user")) + number(line("used_cpu_sys")),
         commands: calls.map(|(_, fields)| number(fields.split(',').next())).sum(),
-        scripts: scripts("calls="),
-        script_time: scripts("usec=") / 1e6,
     }
 }

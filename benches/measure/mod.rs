@@ -16,7 +16,7 @@ pub(crate) use machine::{
     cpu_time, describe_commit, describe_machine, main_thread_cpu_time, peak_resident_bytes, process_cpu_time,
     resident_bytes, start_server, until_idle,
 };
-pub(crate) use results::{Band, Curves, Plot, Results, Scale, Target};
+pub(crate) use results::{Band, Curves, Plot, Results, Scale};
 pub(crate) use stats::{Spread, float, median, percentile};
 pub(crate) use table::{Better, Cell, Table, format_number};
 pub(crate) use turns::Contention;

@@ -7,7 +7,7 @@ use std::fmt::Display;
 use serde::{Deserialize, Serialize};
 
 use super::stats::Spread;
-use super::table::{Table, format_number};
+use super::table::Table;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Results {
@@ -21,7 +21,6 @@ pub(crate) struct Results {
     /// Tables and phrases, by their placeholder in `page.md`.
     pub(crate) tables: BTreeMap<String, Table>,
     pub(crate) phrases: BTreeMap<String, String>,
-    pub(crate) targets: Vec<Verdict>,
     pub(crate) plots: Vec<Plot>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) curves: Vec<Curves>,
@@ -30,22 +29,6 @@ pub(crate) struct Results {
     /// Whether this is a smoke test with fewer rounds.
     #[serde(skip)]
     pub(crate) quick: bool,
-}
-
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Target {
-    AtMost(f64),
-    AtLeast(f64),
-}
-
-/// A result beside its target, formatted for printing.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Verdict {
-    pub(crate) label: String,
-    pub(crate) measured: String,
-    pub(crate) target: String,
-    /// The cause, if the target was missed.
-    pub(crate) miss: Option<String>,
 }
 
 /// A line chart.
@@ -97,6 +80,11 @@ pub(crate) enum Scale {
 }
 
 impl Results {
+    /// Returns the table with this name, from whichever benchmark has it.
+    pub(crate) fn find_table<'a>(sections: &'a [Self], name: &str) -> Option<&'a Table> {
+        sections.iter().find_map(|results| results.tables.get(name))
+    }
+
     /// Returns the number of rounds, which a quick run reduces.
     pub(crate) fn rounds(&self, rounds: usize) -> usize {
         if self.quick { 1 } else { rounds }
@@ -116,21 +104,5 @@ impl Results {
     pub(crate) fn missing(&mut self, label: &str, reason: impl Display) {
         eprintln!("not measured: {label}: {reason}");
         self.missing.push(label.into());
-    }
-
-    /// Adds a result that has a target. `cause` is the known cause of a miss, or empty.
-    pub(crate) fn target(&mut self, label: &str, value: f64, unit: &str, target: Target, cause: &str) {
-        if value.is_nan() {
-            return self.missing(label, "a figure that it needs is missing");
-        }
-        let (target, is_met) = match target {
-            Target::AtMost(max) => (format!("≤ {max}{unit}"), value <= max),
-            Target::AtLeast(min) => (format!("≥ {min}{unit}"), value >= min),
-        };
-        let measured = format_number(value) + unit;
-        println!("{label}: {measured} (target {target})");
-        let miss =
-            (!is_met).then(|| if cause.is_empty() { "The cause is not known." } else { cause }.to_owned());
-        self.targets.push(Verdict { label: label.into(), measured, target, miss });
     }
 }

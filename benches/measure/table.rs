@@ -27,7 +27,7 @@ pub(crate) enum Better {
 #[serde(untagged)]
 pub(crate) enum Cell {
     Number(f64),
-    /// Why there is no number.
+    /// Why there is no number, or a whole number that is printed without decimals.
     Text(String),
 }
 
@@ -39,7 +39,10 @@ impl From<f64> for Cell {
 
 impl Cell {
     pub(crate) fn number(&self) -> Option<f64> {
-        if let Self::Number(value) = self { Some(*value) } else { None }
+        match self {
+            Self::Number(value) => Some(*value),
+            Self::Text(text) => text.parse().ok(),
+        }
     }
 
     /// Formats the cell, with `unit` after a number.
@@ -65,6 +68,11 @@ impl Table {
 
     pub(crate) fn push(&mut self, name: &str, cells: impl IntoIterator<Item: Into<Cell>>) {
         self.rows.push((name.into(), cells.into_iter().map(Into::into).collect()));
+    }
+
+    /// Returns the position of the column with this title.
+    pub(crate) fn column(&self, title: &str) -> Option<usize> {
+        self.columns.iter().position(|column| column.title == title)
     }
 
     pub(crate) fn cell(&self, name: &str, column: usize) -> Option<&Cell> {

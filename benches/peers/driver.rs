@@ -135,10 +135,10 @@ impl Driver {
 
     /// Makes tasks call for one lock again and again, and counts how the calls end.
     pub(crate) async fn rush(&mut self, lock: &str, rush: Rush) -> Result<Tally, Failure> {
-        let Rush { tasks, hold, wait, limit, from, until } = rush;
+        let Rush { tasks, hold, limit, from, until } = rush;
         let hold = hold.as_micros();
         let limit = limit.as_micros();
-        self.send(&format!("rush {lock} {tasks} {hold} {wait:?} {limit} {from} {until}")).await?;
+        self.send(&format!("rush {lock} {tasks} {hold} {limit} {from} {until}")).await?;
         let reply =
             self.expect_reply("rush", Duration::from_nanos(until.saturating_sub(now())) + TIMEOUT).await?;
         let [holds, busy, errors] = reply.split(' ').map(str::parse).collect::<Result<Vec<u32>, _>>()?[..]

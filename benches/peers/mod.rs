@@ -27,6 +27,6 @@ pub(crate) use self::clock::now;
 pub(crate) use self::driver::{Driver, Turn};
 pub(crate) use self::leasehold::serve;
 pub(crate) use self::libraries::{LEASEHOLD, Peer, baseline, install, peers};
-pub(crate) use self::rush::{Rush, Tally, Wait};
-pub(crate) use self::sale::{Sale, Sales};
+pub(crate) use self::rush::{Rush, Tally};
+pub(crate) use self::sale::{Sale, Sales, Wait};
 pub(crate) use self::timer::Timer;

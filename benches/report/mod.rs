@@ -7,6 +7,7 @@ mod page;
 mod ranking;
 mod readme;
 mod style;
+mod targets;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -61,7 +62,7 @@ impl Report {
         if let Ok(text) = fs::read_to_string(&readme) {
             fs::write(&readme, readme::update(&text, &sections)?)?;
         }
-        println!("\n{}", page::targets(&sections));
+        println!("\n{}", targets::table(&sections));
         Ok(file)
     }
 }

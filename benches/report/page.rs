@@ -1,4 +1,4 @@
-//! Fills in the template `benches/page.md`, and formats the targets.
+//! Fills in the template `benches/page.md`.
 //!
 //! In the template, `{name}` stands for a table, a plot or a phrase. `{table; rows; columns}` stands for a part of a
 //! table. Its rows and columns are names separated by `|`, or `*` for all. A single cell becomes a figure with its unit.
@@ -23,9 +23,7 @@ fn expand(name: &str, sections: &[Results]) -> Option<String> {
     let parts: Vec<_> = name.split(';').map(str::trim).collect();
     match parts[..] {
         ["run"] => run(sections),
-        [table, rows, columns] => {
-            excerpt(sections.iter().find_map(|results| results.tables.get(table))?, rows, columns)
-        }
+        [table, rows, columns] => excerpt(Results::find_table(sections, table)?, rows, columns),
         _ => sections.iter().find_map(|results| {
             let table = || Some(results.tables.get(name)?.markdown());
             let plot = results.plots.iter().find(|plot| plot.name == name).map(|plot| &plot.title);
@@ -94,19 +92,4 @@ fn run(sections: &[Results]) -> Option<String> {
 fn names(sections: &[&Results]) -> String {
     let names: Vec<_> = sections.iter().map(|results| format!("`{}`", results.benchmark)).collect();
     names.join(", ")
-}
-
-/// Returns the table of targets, in which a miss is bold.
-pub(super) fn targets(sections: &[Results]) -> String {
-    let mut lines =
-        vec!["| Figure | Result | Target | Cause of a miss |".to_owned(), "|---|--:|--:|---|".to_owned()];
-    for verdict in sections.iter().flat_map(|results| &results.targets) {
-        let (bold, cause) =
-            verdict.miss.as_ref().map_or(("", String::new()), |cause| ("**", format!("{cause} ")));
-        lines.push(format!(
-            "| {} | {bold}{}{bold} | {} | {cause}|",
-            verdict.label, verdict.measured, verdict.target
-        ));
-    }
-    lines.join("\n")
 }

@@ -57,7 +57,7 @@ impl Outcome {
 
     /// Returns the whole seconds from the end of the stall until every further second has the full rate. If the last
     /// second falls short, that is the rest of the sale.
-    pub(crate) fn seconds_to_full_rate(&self) -> Option<f64> {
+    fn seconds_to_full_rate(&self) -> Option<f64> {
         let after_stall = &self.sales.holds[self.settings.stalled_seconds()?.end.into()..];
         let last_short = after_stall.iter().rposition(|&holds| !self.is_full_rate(holds));
         Some(float(last_short.map_or(0, |second| second + 1)))

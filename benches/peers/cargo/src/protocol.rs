@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use tokio::io::{AsyncBufReadExt, BufReader, Lines, Stdin, stdin};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::clock::now;
 use super::peer::{Failure, LEASE, Peer};
-use super::rush::{Rush, Tally, Wait};
+use super::rush::{Rush, Tally};
 use super::sale::Sale;
 use super::shop;
 use super::timer::Timer;
@@ -32,11 +32,10 @@ pub(crate) async fn serve<P: Peer>(name: &str, version: &str, url: &str) -> Resu
                 let hold = Duration::from_micros(hold.parse()?);
                 turns(&client, lock, tasks.parse()?, hold, until.parse()?).await
             }
-            ["rush", lock, tasks, hold, wait, limit, from, until] => {
+            ["rush", lock, tasks, hold, limit, from, until] => {
                 let [hold, limit] = [hold.parse()?, limit.parse()?].map(Duration::from_micros);
-                let (tasks, wait, from, until) =
-                    (tasks.parse()?, wait.parse()?, from.parse()?, until.parse()?);
-                rush(&client, lock, Rush { tasks, hold, wait, limit, from, until }).await
+                let (tasks, from, until) = (tasks.parse()?, from.parse()?, until.parse()?);
+                rush(&client, lock, Rush { tasks, hold, limit, from, until }).await
             }
             ["sale", arguments @ ..] => {
                 shop::run::<P>(Sale::parse(arguments)?, url).await.map(|sales| println!("sale {sales}"))
@@ -134,13 +133,8 @@ async fn keep_calling<P: Peer>(lock: P::Lock, rush: Rush) -> Result<Tally, Failu
     let (mut tally, mut timer) = (Tally::default(), Timer::new()?);
     // Callers that start together would also give up together.
     sleep(rush.limit.mul_f64(fastrand::f64())).await;
-    while let Some(left) = rush.until.checked_sub(now()).map(Duration::from_nanos) {
-        let acquired = match rush.wait {
-            Wait::Unlimited => timeout(left, P::acquire(&lock)).await.ok().transpose(),
-            Wait::Limited => P::acquire_limited(&lock, rush.limit).await,
-            Wait::Dropped => timeout(rush.limit, P::acquire(&lock)).await.ok().transpose(),
-            Wait::Never => P::try_acquire(&lock).await,
-        };
+    while now() <= rush.until {
+        let acquired = P::acquire_limited(&lock, rush.limit).await;
         let counted = u32::from((rush.from..rush.until).contains(&now()));
         let result = match acquired {
             Ok(Some(guard)) => {

@@ -1,43 +1,15 @@
 //! The arguments and the reply of the `rush` command.
 
 use std::iter::Sum;
-use std::str::FromStr;
 use std::time::Duration;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Rush {
     pub(crate) tasks: u32,
     pub(crate) hold: Duration,
-    pub(crate) wait: Wait,
     pub(crate) limit: Duration,
     pub(crate) from: u64,
     pub(crate) until: u64,
-}
-
-/// How a caller limits its wait.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) enum Wait {
-    Unlimited,
-    /// With the library's own limit.
-    Limited,
-    /// By dropping the future.
-    Dropped,
-    /// The caller does not wait for a busy lock.
-    Never,
-}
-
-impl FromStr for Wait {
-    type Err = String;
-
-    fn from_str(name: &str) -> Result<Self, String> {
-        match name {
-            "Unlimited" => Ok(Self::Unlimited),
-            "Limited" => Ok(Self::Limited),
-            "Dropped" => Ok(Self::Dropped),
-            "Never" => Ok(Self::Never),
-            _ => Err(format!("unknown wait {name}")),
-        }
-    }
 }
 
 /// How many calls ended in each way.

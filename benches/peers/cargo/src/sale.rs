@@ -1,10 +1,10 @@
 //! The arguments and the reply of the `sale` command.
 
 use std::fmt;
+use std::str::FromStr;
 use std::time::Duration;
 
 use super::peer::Failure;
-use super::rush::Wait;
 
 /// The arguments of the command.
 pub(crate) struct Sale {
@@ -100,5 +100,31 @@ impl fmt::Display for Sales {
         let Self { holds, errors, lost_jobs, longest_call, recovery } = self;
         let holds = holds.iter().map(u32::to_string).collect::<Vec<_>>().join(",");
         write!(f, "{holds} {errors} {lost_jobs} {} {}", longest_call.as_micros(), recovery.as_micros())
+    }
+}
+
+/// How a caller limits its wait.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) enum Wait {
+    Unlimited,
+    /// With the library's own limit.
+    Limited,
+    /// By dropping the future.
+    Dropped,
+    /// The caller does not wait for a busy lock.
+    Never,
+}
+
+impl FromStr for Wait {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Self, String> {
+        match name {
+            "Unlimited" => Ok(Self::Unlimited),
+            "Limited" => Ok(Self::Limited),
+            "Dropped" => Ok(Self::Dropped),
+            "Never" => Ok(Self::Never),
+            _ => Err(format!("unknown wait {name}")),
+        }
     }
 }

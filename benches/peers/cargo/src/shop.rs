@@ -9,8 +9,7 @@ use tokio::time::{sleep, timeout};
 
 use super::clock::now;
 use super::peer::{Failure, LEASE, Peer};
-use super::rush::Wait;
-use super::sale::{Sale, Sales};
+use super::sale::{Sale, Sales, Wait};
 use super::timer::Timer;
 
 /// In nanoseconds.

@@ -54,7 +54,7 @@ public final class Driver {
                     case "turns" -> turns(client, said[1], Integer.parseInt(said[2]), Long.parseLong(said[3]),
                             Long.parseLong(said[4]));
                     case "rush" -> rush(client.lock(said[1]), Integer.parseInt(said[2]), Long.parseLong(said[3]),
-                            said[4], Long.parseLong(said[5]), Long.parseLong(said[6]), Long.parseLong(said[7]));
+                            Long.parseLong(said[4]), Long.parseLong(said[5]), Long.parseLong(said[6]));
                     case "hold" -> hold(connect(peer, url, Long.parseLong(said[2])).lock(said[1]), commands);
                     default -> throw new IllegalArgumentException("no command " + line);
                 }
@@ -115,11 +115,7 @@ public final class Driver {
         System.out.println(said + "done");
     }
 
-    private static void rush(Lock lock, int tasks, long hold, String wait, long limit, long from, long until)
-            throws Exception {
-        if (!wait.equals("Limited")) {
-            throw new IllegalArgumentException("unsupported wait " + wait);
-        }
+    private static void rush(Lock lock, int tasks, long hold, long limit, long from, long until) throws Exception {
         LongAdder holds = new LongAdder();
         LongAdder busy = new LongAdder();
         LongAdder errors = new LongAdder();
