@@ -7,31 +7,22 @@ const MARKERS: [&str; 2] =
     ["<!-- measured: written by `cargo run -p benches -- page` -->\n", "<!-- /measured -->"];
 
 /// The columns: each library's name in the results, and its language.
-const LIBRARIES: [(&str, &str); 5] = [
+const LIBRARIES: [(&str, &str); 6] = [
     ("leasehold", "Rust"),
     ("rslock", "Rust"),
+    ("python-redis-lock", "Python"),
     ("redisson", "Java"),
     ("redisson-fair", "Java"),
     ("rueidislock", "Go"),
 ];
 
-/// A row of the summary, and where the results have its figures.
-struct Figure {
-    label: &'static str,
-    table: &'static str,
-    /// What follows the library's name in the table's first column.
-    row_suffix: &'static str,
-    column: &'static str,
-}
-
-const FIGURES: [Figure; 7] = [
-    Figure::on_loopback("Acquire and release a free lock", "Pair, p50"),
-    Figure::on_loopback("Hand-over to one of 7 waiters", "Gap, p50"),
-    Figure::on_loopback("100 contenders: holds of 1 ms", "Holds, 100"),
-    Figure::on_loopback("100 contenders: longest wait", "Longest wait, 100"),
-    Figure::of_orders("Small server: holds at 10,000 calls/s", ", 10,000"),
-    Figure::of_orders("The same, after a stall of 3 s", ", 10,000, after a stall"),
-    Figure::of_orders("Small server: holds at 20,000 calls/s", ", 20,000"),
+/// The rows: each label, and its column in the results on loopback. The labels avoid the project's terms, because the
+/// README does not define them.
+const FIGURES: [(&str, &str); 4] = [
+    ("Time to acquire and release a free lock", "Pair, p50"),
+    ("Time from a release until one of 7 waiting tasks has the lock", "Gap, p50"),
+    ("Acquisitions when 100 tasks share a lock and keep it for 1 ms", "Holds, 100"),
+    ("Longest wait among those 100 tasks", "Longest wait, 100"),
 ];
 
 /// Returns `readme` with the text between the markers regenerated.
@@ -42,27 +33,15 @@ pub(super) fn update(readme: &str, sections: &[Results]) -> Result<String, Failu
     let titles = LIBRARIES.map(|(library, language)| format!("{library} ({language})"));
     let mut lines =
         vec![format!("| | {} |", titles.join(" | ")), format!("|---|{}", "--:|".repeat(titles.len()))];
-    lines.extend(FIGURES.iter().filter_map(|figure| figure.row(sections)));
+    lines.extend(FIGURES.iter().filter_map(|(label, column)| row(sections, label, column)));
     Ok(format!("{before}{begin}\n{}\n\n{end}{after}", lines.join("\n")))
 }
 
-impl Figure {
-    const fn on_loopback(label: &'static str, column: &'static str) -> Self {
-        Self { label, table: "loopback", row_suffix: "", column }
-    }
-
-    const fn of_orders(label: &'static str, row_suffix: &'static str) -> Self {
-        Self { label, table: "orders, one server", row_suffix, column: "Holds" }
-    }
-
-    fn row(&self, sections: &[Results]) -> Option<String> {
-        let table = sections.iter().find_map(|results| results.tables.get(self.table))?;
-        let column = table.columns.iter().position(|column| column.title == self.column)?;
-        let unit = &table.columns[column].unit;
-        let cells = LIBRARIES.map(|(library, _)| {
-            let cell = table.cell(&format!("{library}{}", self.row_suffix), column);
-            cell.map_or_else(|| "–".into(), |cell| cell.format(unit))
-        });
-        Some(format!("| {} | {} |", self.label, cells.join(" | ")))
-    }
+fn row(sections: &[Results], label: &str, column: &str) -> Option<String> {
+    let table = Results::find_table(sections, "loopback")?;
+    let column = table.column(column)?;
+    let unit = &table.columns[column].unit;
+    let cells = LIBRARIES
+        .map(|(library, _)| table.cell(library, column).map_or_else(|| "–".into(), |cell| cell.format(unit)));
+    Some(format!("| {label} | {} |", cells.join(" | ")))
 }
