@@ -10,8 +10,9 @@
 //!
 //! Redisson's primitives are `RLock`, `RPermitExpirableSemaphore` and `RReadWriteLock`.
 //!
-//! If `LEASEHOLD_BASELINE` is the path of another build of this program, that build's leasehold takes part in the same
-//! rounds. Its rows are printed and not saved.
+//! To see how a change affects the server's cost, copy `target/release/benches` before you make the change. Then set
+//! `LEASEHOLD_BASELINE` to the path of the copy, and run this benchmark. Both builds take part in the same rounds. The
+//! rows of the copy are printed as *baseline*, and are not saved.
 
 use std::time::Duration;
 

@@ -18,5 +18,5 @@ pub(crate) use machine::{
 };
 pub(crate) use results::{Band, Curves, Plot, Results, Scale};
 pub(crate) use stats::{Spread, float, median, percentile};
-pub(crate) use table::{Better, Cell, Table, format_number};
+pub(crate) use table::{Better, Cell, Column, Table, format_number};
 pub(crate) use turns::Contention;

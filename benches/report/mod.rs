@@ -6,6 +6,7 @@ mod lines;
 mod page;
 mod ranking;
 mod readme;
+mod stalls;
 mod style;
 mod targets;
 

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::stalls;
 use crate::measure::{Results, Table};
 
 /// Returns the complete page.
@@ -23,6 +24,7 @@ fn expand(name: &str, sections: &[Results]) -> Option<String> {
     let parts: Vec<_> = name.split(';').map(str::trim).collect();
     match parts[..] {
         ["run"] => run(sections),
+        ["stalls"] => Some(stalls::table(sections)?.markdown()),
         [table, rows, columns] => excerpt(Results::find_table(sections, table)?, rows, columns),
         _ => sections.iter().find_map(|results| {
             let table = || Some(results.tables.get(name)?.markdown());
@@ -59,26 +61,24 @@ fn positions<T>(selection: &str, items: &[T], name_of: fn(&T) -> &str) -> Option
     selection.split('|').map(|name| items.iter().position(|item| name_of(item) == name.trim())).collect()
 }
 
-/// Describes each run that the results are from, and what could not be measured.
+/// Describes each machine that the results are from, and what could not be measured.
 fn run(sections: &[Results]) -> Option<String> {
     if sections.is_empty() {
         return None;
     }
-    let mut runs: BTreeMap<&str, Vec<&Results>> = BTreeMap::new();
+    let mut machines: BTreeMap<&str, Vec<&Results>> = BTreeMap::new();
     for results in sections {
-        runs.entry(&results.started).or_default().push(results);
+        machines.entry(&results.machine).or_default().push(results);
     }
-    let is_one_run = runs.len() == 1;
+    let subject = if machines.len() == 1 { "The tables and plots" } else { "Some tables and plots" };
     let mut lines = Vec::new();
-    for (started, run) in runs {
-        let subject =
-            if is_one_run { "All figures".to_owned() } else { format!("The figures of {}", names(&run)) };
-        let Results { commit, machine, .. } = run[0];
-        // A benchmark that uses only a cluster does not record its server.
-        let server = run.iter().map(|results| results.server.as_str()).find(|server| !server.is_empty());
-        let server = server.unwrap_or("a cluster");
-        lines.push(format!("{subject} are from one run of commit `{commit}`, which began at {started} UTC."));
-        lines.push(format!("It used {server} on {machine}."));
+    for (machine, runs) in machines {
+        let servers = distinct(runs.iter().map(|results| results.server.clone()));
+        let dates =
+            distinct(runs.iter().filter_map(|results| results.started.split(' ').next().map(str::to_owned)));
+        let commits = distinct(runs.iter().map(|results| format!("`{}`", results.commit)));
+        lines.push(format!("{subject} were measured with {servers} on {machine}."));
+        lines.push(format!("They date from {dates}, and from the code at {commits}."));
     }
     for Results { benchmark, missing, .. } in sections {
         for label in BTreeSet::from_iter(missing) {
@@ -88,8 +88,9 @@ fn run(sections: &[Results]) -> Option<String> {
     Some(lines.join("\n"))
 }
 
-/// Lists the names of benchmarks.
-fn names(sections: &[&Results]) -> String {
-    let names: Vec<_> = sections.iter().map(|results| format!("`{}`", results.benchmark)).collect();
-    names.join(", ")
+/// Lists each value once, in the order of first occurrence. A benchmark that failed early has an empty server.
+fn distinct(values: impl Iterator<Item = String>) -> String {
+    let mut seen = BTreeSet::new();
+    let values: Vec<_> = values.filter(|value| !value.is_empty() && seen.insert(value.clone())).collect();
+    values.join(" and ")
 }

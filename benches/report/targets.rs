@@ -51,8 +51,12 @@ const TARGETS: &[Target] = &[
         .versus("rslock, 20,000")
         .cause("The server also issues a token and checks the queue, so it reaches its limit sooner."),
     Target::new("Holds after a stall, of 10,000 calls/s", [ORDERS, AFTER_STALL, "Holds"], AtLeast(5_000.0)),
-    Target::new("Seconds until the full rate after that stall", [ORDERS, AFTER_STALL, "Full rate after"], AtMost(3.0))
-        .cause("The server is near its limit at this rate even without a stall."),
+    Target::new(
+        "Seconds until the full rate after that stall",
+        [ORDERS, AFTER_STALL, "Full rate after"],
+        AtMost(3.0),
+    )
+    .cause("The server is near its limit at this rate even without a stall."),
     Target::new("The same on a small cluster", [CLUSTER_ORDERS, AFTER_STALL, "Full rate after"], AtMost(3.0))
         .cause("The shards are past their limit at this rate even without a stall."),
     // Hot locks
