@@ -134,16 +134,16 @@ async fn check_progress(world: &World, history: &History, fleet: &Fleet) {
         members.map(|member| (member.process.clone(), member.client.clone(), None)).collect();
     let round_trip = Duration::from_millis(fleet.plan.max_latency * 2);
     let give_up = if world.rng().bool() { GiveUp::MaxWait } else { GiveUp::DropFuture };
-    let contenders = Contenders {
-        primitive: Primitive::Lock,
-        callers: 60,
-        limit: round_trip * 15,
-        give_up,
-        duration: round_trip * 30,
-    };
+    let limit = round_trip * 15;
+    // Dropped calls form a crowd only once they waste grants, which can be late in the second limit. The calls that have
+    // joined the server's queue by then keep wasting grants for one more limit.
+    let transition = if give_up == GiveUp::DropFuture { limit } else { Duration::ZERO };
+    let duration = transition + round_trip * 30;
+    let contenders = Contenders { primitive: Primitive::Lock, callers: 60, limit, give_up, duration };
     let holds = contenders.run(history, &instances).await;
-    let mut previous = Duration::ZERO;
-    for start in holds.iter().map(|hold| hold.0).chain([contenders.duration.saturating_sub(HOLD_TIME)]) {
+    let starts = holds.iter().map(|hold| hold.0).filter(|start| *start >= transition);
+    let mut previous = transition;
+    for start in starts.chain([duration.saturating_sub(HOLD_TIME)]) {
         let is_in_time = start <= previous + HOLD_TIME + round_trip * 8;
         assert!(
             is_in_time || instances.is_empty(),
