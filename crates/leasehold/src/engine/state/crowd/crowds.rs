@@ -96,14 +96,14 @@ impl Crowds {
             return;
         }
         let Some(times) = self.warnings.lock().count(now) else { return };
+        let message = if matches!(unserved, Unserved::Dropped { .. } | Unserved::WastedGrant) {
+            "the lock is hot: most calls are dropped while they wait, as by a timeout, so they now wait in the client, \
+             and clients take turns; set a `max_wait` that is shorter than that timeout"
+        } else {
+            "the lock is hot: most calls end without it, so they now wait in the client, and clients take turns"
+        };
         // A destructor may be calling this, and a `tracing` subscriber may panic.
-        panic::contain("drop", || {
-            warn!(
-                lock = spec.keys.name(),
-                times,
-                "the lock is hot: most calls end without it, so they now wait in the client, and clients take turns"
-            );
-        });
+        panic::contain("drop", || warn!(lock = spec.keys.name(), times, "{message}"));
     }
 
     /// Returns `true` if the pressure has become high.

@@ -179,6 +179,22 @@ fn a_client_warns_once_of_its_hot_locks() {
         overload(&lock.renewed(SECOND).unwrap()).await;
         let trace = crate::simulation::world::Trace::current();
         assert_eq!((trace.count("the lock is hot"), trace.count(NAME)), (1, 1));
+        assert_eq!(trace.count("dropped"), 0);
+    });
+}
+
+#[test]
+fn the_warning_names_max_wait_if_dropped_calls_have_made_the_lock_hot() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let lock = scene.peer("a", scene.deployment.builder()).await.client().lock(NAME).unwrap();
+        let _holder = lock.acquire().await.unwrap();
+        let calls = (0..100).map(|_| tokio::time::timeout(SECOND, lock.acquire()));
+        futures_util::future::join_all(calls).await;
+        let trace = crate::simulation::world::Trace::current();
+        assert_eq!(
+            (trace.count("the lock is hot: most calls are dropped"), trace.count("`max_wait`")),
+            (1, 1)
+        );
     });
 }
 
