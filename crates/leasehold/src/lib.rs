@@ -210,6 +210,9 @@ mod pages {
     #[doc = include_str!("../../../docs/testing-your-code.md")]
     mod testing_your_code {}
 
+    #[doc = include_str!("../../../docs/redisson.md")]
+    mod redisson {}
+
     #[doc = include_str!("../../../docs/connecting.md")]
     mod connecting {}
 
