@@ -196,7 +196,7 @@ impl Lock {
     /// Callers that are next to each other in the queue pass together. Another client may hold the lock by the time this
     /// returns. In a [scope](crate::Held::scope) of this lock it would deadlock, so it fails with [`ErrorKind::Invalid`].
     ///
-    /// While a lock is [overloaded](Self::max_wait), most calls wait in their clients. This method does not wait for those.
+    /// While a lock is [hot](Self::max_wait), most calls wait in their clients. This method does not wait for those.
     #[doc = behaves_like!("Lock::acquire")]
     #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
     pub async fn wait_until_free(&self) -> Result<(), Error> {

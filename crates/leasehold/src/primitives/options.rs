@@ -220,7 +220,7 @@ impl Lock {
     /// Makes a waiter confirm its full lease with the server before it gets the guard, which adds a round trip.
     ///
     /// By default a waiter starts at once with a short first lease (a sixth of the lease, between 1 s and 5 s), and
-    /// gets the full lease about 100 ms later. Use this option if the work needs its
+    /// gets the full lease about 80 ms later. Use this option if the work needs its
     /// [`remaining`](crate::Held::remaining) time from the start, or will [hand off](crate::Guard::hand_off) the hold.
     /// Fixed leases are always confirmed first.
     #[must_use]

@@ -68,7 +68,7 @@ impl Busy {
 
     /// Returns the holder, or `None` if the lock is about to be handed over to another waiter. It is also `None` if
     /// a concurrent call in the caller's own [scope](crate::Held::scope) uses the lock, and can be for a lock that is
-    /// [overloaded](crate::Lock::max_wait).
+    /// [hot](crate::Lock::max_wait).
     #[must_use]
     pub fn holder(&self) -> Option<&Holder> {
         self.holder.as_ref()
