@@ -4,45 +4,40 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use fred::bytes::Bytes;
 use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
 use fred::interfaces::{ClientLike, EventInterface};
-use fred::types::config::{Config, ReconnectPolicy, Server};
-use fred::types::{Builder, ConnectHandle, Value};
+use fred::types::config::{Config, Options, ReconnectPolicy, Server};
+use fred::types::{Builder, ClusterHash, ConnectHandle, CustomCommand, Key, Value};
 use futures_util::FutureExt;
-use futures_util::future::join;
+use futures_util::future::{join, join_all};
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::TryRecvError;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::silence::Silence;
 
 /// Limits reconnections while the address still leads to a replica.
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How often a waiting call reads the client's state, because fred's `wait_for_connect` can miss a connection.
-const STATE_INTERVAL: Duration = Duration::from_millis(100);
-
 pub(crate) struct Session {
     pub(crate) client: Client,
     /// `None` for the application's client, which this crate leaves alone.
-    recovery: Option<Mutex<Recovery>>,
+    owned: Option<Mutex<Owned>>,
 }
 
-struct Recovery {
+struct Owned {
     task: ConnectHandle,
     last_reconnect: Option<Instant>,
-    /// The connection errors that `last_error` has not read yet.
     errors: Receiver<(Error, Option<Server>)>,
-    last_error: Option<Error>,
     /// Outside a cluster, the only key is `None`.
     servers: HashMap<Option<Server>, Silence>,
-    is_stalled: bool,
 }
 
 impl Session {
     pub(super) fn borrowed(client: Client) -> Self {
-        Self { client, recovery: None }
+        Self { client, owned: None }
     }
 
     /// Connects, and fails if the first attempt does.
@@ -61,69 +56,94 @@ impl Session {
 
     fn start(client: Client) -> Self {
         let errors = client.error_rx();
-        let recovery = Recovery {
-            task: client.connect(),
-            last_reconnect: None,
-            errors,
-            last_error: None,
-            servers: HashMap::new(),
-            is_stalled: false,
-        };
-        Self { client, recovery: Some(Mutex::new(recovery)) }
+        let owned = Owned { task: client.connect(), last_reconnect: None, errors, servers: HashMap::new() };
+        Self { client, owned: Some(Mutex::new(owned)) }
     }
 
-    /// Waits for a connection, and returns what remains of `limit`. A call must not wait in fred's queue, which keeps
-    /// its command after a timeout.
-    pub(crate) async fn wait_until_connected(&self, limit: Duration) -> Result<Duration, Error> {
-        if self.recovery.is_none() || self.client.is_connected() {
-            return Ok(limit);
-        }
-        let started = Instant::now();
-        let connected = async {
-            while !self.client.is_connected() {
-                let _ = timeout(STATE_INTERVAL, self.client.wait_for_connect()).await;
+    /// Returns the cluster node that has `key`, or `None` outside a cluster.
+    pub(crate) fn owner(&self, key: &[u8]) -> Option<Server> {
+        self.client.is_clustered().then(|| Key::from(key).cluster_owner(&self.client))?
+    }
+
+    /// Returns `true` if the client is connected, and the server of `key` has not stopped replying.
+    pub(super) fn is_usable(&self, key: &[u8]) -> bool {
+        let server = self.owner(key);
+        let is_stalled =
+            self.owned().is_some_and(|owned| owned.servers.get(&server).is_some_and(Silence::is_stalled));
+        self.client.is_connected() && !is_stalled
+    }
+
+    /// Sends a command once. `server` is the cluster node to which the `route` leads.
+    ///
+    /// Uses `custom`, because fred's script methods ignore `max_attempts`. The route must be in the options, because
+    /// fred ignores most values of `CustomCommand::cluster_hash`.
+    pub(crate) async fn send(
+        &self,
+        command: &'static str,
+        arguments: Vec<Bytes>,
+        server: Option<Server>,
+        route: Options,
+    ) -> Result<Value, Error> {
+        let client = self.client.with_options(&Options { max_attempts: Some(1), ..route });
+        let command = CustomCommand::new_static(command, ClusterHash::FirstKey, false);
+        let sent = Instant::now();
+        // fred's future is large, and would be part of every caller's.
+        let result = Box::pin(client.custom(command, arguments)).await;
+        self.note_result(server, sent, &result);
+        result
+    }
+
+    /// Pings a cluster node, or the only server.
+    pub(crate) async fn ping(&self, server: Option<Server>, timeout: Option<Duration>) -> bool {
+        let route = Options { cluster_node: server.clone(), timeout, ..Options::default() };
+        self.send("PING", Vec::new(), server, route).await.is_ok()
+    }
+
+    /// Also completes if fred closes their connections.
+    pub(super) async fn until_stalled_servers_reply(&self) {
+        let stalled = self.owned().map_or_else(Vec::new, |owned| {
+            let stalled = owned.servers.iter().filter(|(_, silence)| silence.is_stalled());
+            stalled.map(|(server, _)| server.clone()).collect()
+        });
+        join_all(stalled.into_iter().map(|server| self.ping(server, None))).await;
+    }
+
+    /// Returns the last connection error since the previous call.
+    pub(super) fn take_last_error(&self) -> Option<Error> {
+        let mut owned = self.owned()?;
+        let mut last = None;
+        loop {
+            match owned.errors.try_recv() {
+                Ok((error, _)) => last = Some(error),
+                Err(TryRecvError::Lagged(_)) => {}
+                Err(TryRecvError::Empty | TryRecvError::Closed) => return last,
             }
-        };
-        if timeout(limit, connected).await.is_ok() {
-            return Ok(limit.saturating_sub(started.elapsed()));
         }
-        let message = "Request timed out while there was no connection, so it was not sent";
-        let message = match self.recovery().and_then(|mut recovery| recovery.last_error()) {
-            Some(cause) => format!("{message}; the last connection error was: {cause}"),
-            None => message.to_owned(),
-        };
-        Err(Error::new(ErrorKind::Timeout, message))
     }
 
-    /// Records the result of a command that was sent to `server` at `sent`.
-    pub(crate) fn note_result(&self, server: Option<Server>, sent: Instant, result: &Result<Value, Error>) {
-        let Some(mut recovery) = self.recovery() else { return };
+    fn note_result(&self, server: Option<Server>, sent: Instant, result: &Result<Value, Error>) {
+        let Some(mut owned) = self.owned() else { return };
         let now = Instant::now();
-        let silence = recovery.servers.entry(server).or_default();
+        let silence = owned.servers.entry(server).or_default();
         match result.as_ref().map_err(Error::kind) {
-            Err(ErrorKind::Timeout) => recovery.is_stalled |= silence.note_timeout(sent, now),
+            Err(ErrorKind::Timeout) => silence.note_timeout(sent, now),
             // After a lost connection, fred reconnects by itself.
             _ => silence.note_reply(now),
         }
         // The address of a replica may now lead to the new primary. Redis 6 wraps the word in the script's error.
         let is_demoted = result.as_ref().is_err_and(|error| error.details().contains("READONLY"));
-        if is_demoted && recovery.take_turn(now) {
+        if is_demoted && owned.take_turn(now) {
             // The first poll queues the request ahead of later commands. The rest only waits, without a time limit.
             let _ = self.client.force_reconnection().now_or_never();
         }
     }
 
-    /// Returns `true` if a server has stopped replying.
-    pub(super) fn is_stalled(&self) -> bool {
-        self.recovery().is_some_and(|recovery| recovery.is_stalled)
-    }
-
-    fn recovery(&self) -> Option<MutexGuard<'_, Recovery>> {
-        Some(self.recovery.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner))
+    fn owned(&self) -> Option<MutexGuard<'_, Owned>> {
+        Some(self.owned.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
-impl Recovery {
+impl Owned {
     /// Returns `true` at most once per [`RECONNECT_INTERVAL`].
     fn take_turn(&mut self, now: Instant) -> bool {
         let is_due = self.last_reconnect.is_none_or(|last| now.duration_since(last) >= RECONNECT_INTERVAL);
@@ -132,19 +152,9 @@ impl Recovery {
         }
         is_due
     }
-
-    fn last_error(&mut self) -> Option<Error> {
-        loop {
-            match self.errors.try_recv() {
-                Ok((error, _)) => self.last_error = Some(error),
-                Err(TryRecvError::Lagged(_)) => {}
-                Err(TryRecvError::Empty | TryRecvError::Closed) => return self.last_error.clone(),
-            }
-        }
-    }
 }
 
-impl Drop for Recovery {
+impl Drop for Owned {
     fn drop(&mut self) {
         // fred's task and its connections would outlive the client.
         self.task.abort();

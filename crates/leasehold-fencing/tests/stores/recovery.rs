@@ -228,3 +228,19 @@ async fn calls_follow_a_cluster_if_the_only_node_in_the_url_hangs_or_crashes() {
     }))
     .await;
 }
+
+#[tokio::test]
+async fn a_connection_that_recovers_is_kept_if_a_new_login_is_refused() {
+    let server = Server::dedicated().await;
+    let relay = Relay::to(&server);
+    let mark = format!("{}mark", server.prefix());
+    let claim = hasty_claim(Config::from_url(&relay.url()).unwrap(), &mark).await;
+    server.admin().await.call(&["ACL", "SETUSER", server.user(), "resetpass", ">rotated"]).await;
+    relay.conn(0).pause(Direction::Both);
+    eventually("the error names the login", RECOVERY, async || {
+        claim.call(FencedCommand::new("PING")).await.unwrap_err().to_string().contains("WRONGPASS")
+    })
+    .await;
+    relay.conn(0).resume();
+    write_eventually(&claim, &format!("{}count", server.prefix())).await;
+}

@@ -246,12 +246,13 @@ impl Client {
     ///
     /// # Connections
     ///
-    /// The client's fences share a connection to each primary, so a large write delays no renewal. The first call opens
-    /// it, within that call's [timeout](RedisFence::timeout). Calls from other runtimes than the one that connected the
-    /// client share a second connection.
+    /// The client's fences share a connection to each primary. The first call opens it, within that call's
+    /// [timeout](RedisFence::timeout). Calls from other runtimes than the one that connected the client share a second
+    /// connection. No renewal waits behind a large write, but a slow command still blocks the whole server.
     ///
-    /// A connection has at most 16 MiB of commands in flight, and counts a larger command than 4 MiB as 4 MiB. Further
-    /// calls wait. If the connection stops replying, the client replaces it once its calls in flight have timed out.
+    /// A connection has at most 16 MiB of commands in flight, and no command counts as more than 4 MiB. Further calls
+    /// wait. If the connection stops replying, the client replaces it once all its calls in flight have timed out, or
+    /// after 30 s. A call with a long timeout can therefore delay the recovery of the others.
     ///
     /// # Failed calls
     ///

@@ -10,6 +10,9 @@ use crate::base::{Clock, Moment};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// The longest time for which calls with a long timeout keep a dead connection from being replaced.
+const MAX_WAIT: Duration = Duration::from_secs(30);
+
 #[derive(Default)]
 pub(super) struct CallsInFlight(Mutex<Calls>);
 
@@ -35,9 +38,11 @@ impl CallsInFlight {
         CallGuard { calls: self, entry }
     }
 
-    /// Waits until every call has ended. A call that is no longer polled counts only until its deadline.
+    /// Waits until every call has ended, for at most [`MAX_WAIT`]. A call that is no longer polled counts only until its
+    /// deadline.
     pub(super) async fn until_ended(&self, clock: &Clock) {
-        while self.0.lock().deadlines.last().is_some_and(|(deadline, _)| *deadline > clock.now()) {
+        let limit = clock.now() + MAX_WAIT;
+        while self.0.lock().deadlines.last().is_some_and(|(deadline, _)| clock.now() < limit.min(*deadline)) {
             sleep(POLL_INTERVAL).await;
         }
     }

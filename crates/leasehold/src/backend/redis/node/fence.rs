@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use super::calls_in_flight::CallsInFlight;
 use super::state::NodeState;
 use super::supervise;
-use crate::backend::api::{BackendError, Result, Timeout};
+use crate::backend::api::{BackendError, BackendErrorKind, Result, Timeout};
 use crate::backend::redis::codec::error::{is_demotion, is_error_reply};
 use crate::backend::redis::conn::{Link, Links, Session};
 use crate::base::Moment;
@@ -123,11 +123,25 @@ impl FenceConnection {
         };
         let admitted = timeout(deadline.since(state.clock.now()), admitted);
         let admitted = state.closed.run_until_cancelled(admitted).await.ok_or_else(BackendError::closed)?;
-        admitted.map_err(|_| {
-            // During an outage, only the locks try to connect, so they know the cause.
-            let is_outage = state.links.pick(Link::Background).is_none();
-            state.no_session(if is_outage { &state.links } else { &self.links }, Link::Background)
-        })
+        admitted.map_err(|_| self.not_admitted())
+    }
+
+    /// Returns why a call was not sent in time.
+    fn not_admitted(&self) -> BackendError {
+        let state = &self.state;
+        let is_outage = state.links.all_attempted() && state.links.pick(Link::Background).is_none();
+        if is_outage {
+            // Only the locks try to connect then, so they know the cause.
+            state.no_session(&state.links, Link::Background)
+        } else if self.links.all_attempted() {
+            state.no_session(&self.links, LINK)
+        } else {
+            let message = format!(
+                "the first connection to {} did not open in time; try again, or give the fence a longer timeout",
+                state.address()
+            );
+            BackendError::not_applied(BackendErrorKind::TimedOut, message)
+        }
     }
 
     async fn session(&self) -> Arc<Session> {

@@ -233,6 +233,39 @@ fn a_slow_write_is_not_cut_off_and_none_overtakes_it() {
 }
 
 #[test]
+fn a_call_without_a_limit_does_not_keep_a_dead_connection_forever() {
+    Fixture::run(Standalone, async |f| {
+        let fence = f.connect(f.builder()).await.redis_fence("a").unwrap();
+        let claim = claim(&fence.timeout(Duration::MAX)).await;
+        let of_fence = f.connections()[2];
+        f.world.network().make_half_open(of_fence);
+        assert_error(within(SECOND * 62, increment(&claim)).await, &FredKind::IO, &["may or may not"]);
+        increment(&claim).await.unwrap();
+    });
+}
+
+#[test]
+fn a_first_call_that_cannot_connect_in_time_says_so() {
+    Fixture::run(Standalone, async |f| {
+        f.world.network().latency = 150..=150;
+        let fence = f.connect(f.builder()).await.redis_fence("a").unwrap();
+        let error = fence.claim(&Token::new("a", 7, [1; 16]).unwrap(), MARK).await.unwrap_err();
+        assert!(error.to_string().contains("the first connection"), "{error}");
+        sleep(SECOND).await;
+        claim(&fence).await;
+    });
+}
+
+#[test]
+fn clusterdown_says_that_the_command_may_have_run() {
+    Fixture::run(Cluster, async |f| {
+        let claim = claim_of(&f.connect(f.builder()).await).await;
+        f.deployment.change_view(f.deployment.primaries()[SHARD], |view| view.is_down = true);
+        assert_error(increment(&claim).await, &FredKind::Cluster, &["CLUSTERDOWN", "may or may not"]);
+    });
+}
+
+#[test]
 fn the_bytes_in_flight_are_bounded_and_unpolled_calls_block_no_others() {
     Fixture::run(Standalone, async |f| {
         let claim = claim_of(&f.connect(f.builder()).await).await;
