@@ -219,9 +219,9 @@ async fn calls_follow_a_cluster_if_the_only_node_in_the_url_hangs_or_crashes() {
         let claim = hasty_claim(config, &format!("{key}:mark")).await;
         wait_for_mark(replica).await;
         if hangs {
-            seed.pause().await
+            seed.pause().await;
         } else {
-            seed.kill().await
+            seed.kill().await;
         }
         cluster.fail_over(replica, Failover::Takeover).await;
         write_eventually(&claim, &key).await;

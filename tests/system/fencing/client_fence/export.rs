@@ -79,7 +79,7 @@ async fn export_has_every_page_after_a_sentinel_failover() {
     let Some(group) = builder.down_after(std::time::Duration::from_secs(5)).start().await else { return };
     let [primary, replica] = group.nodes() else { unreachable!() };
     let fail_over = async || assert!(group.wait_until_replaced(primary).await == replica);
-    export_through_a_failover(&group.url(), primary, replica, fail_over).await;
+    Box::pin(export_through_a_failover(&group.url(), primary, replica, fail_over)).await;
 }
 
 #[tokio::test]
@@ -98,7 +98,7 @@ async fn export_has_every_page_after_a_cluster_failover() {
     let primary = cluster.primary_of("a").await;
     let replica = cluster.replicas_of(primary).await[0];
     let fail_over = async || cluster.fail_over(replica, Failover::Takeover).await;
-    export_through_a_failover(&url, primary, replica, fail_over).await;
+    Box::pin(export_through_a_failover(&url, primary, replica, fail_over)).await;
 }
 
 /// The failover keeps the hold and the claim, so no call fails.

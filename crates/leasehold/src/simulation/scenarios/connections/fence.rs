@@ -277,7 +277,9 @@ fn the_bytes_in_flight_are_bounded_and_unpolled_calls_block_no_others() {
         });
         f.freeze(0..1, true);
         let mut unpolled: Vec<_> = (0..20).map(|_| Box::pin(call(&claim, megabyte()))).collect();
-        unpolled.iter_mut().for_each(|call| assert!(call.now_or_never().is_none()));
+        for call in &mut unpolled {
+            assert!(call.now_or_never().is_none());
+        }
         for _ in 0..20 {
             assert_pending(ms(10), call(&claim, megabyte())).await;
         }
