@@ -13,7 +13,7 @@ use std::time::Duration;
 use fred::error::{Error, ErrorKind};
 use fred::interfaces::ClientLike;
 use fred::types::config::{ClusterDiscoveryPolicy, Config, ServerConfig};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -33,13 +33,14 @@ const STATE_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) struct Recovery {
     shared: Arc<Shared>,
     task: JoinHandle<()>,
+    /// Changes after each recovery, and closes when the task's runtime shuts down.
+    recovered: watch::Receiver<()>,
 }
 
 struct Shared {
     state: Mutex<State>,
     /// Notified by a call that cannot use the session.
     is_needed: Notify,
-    recovered: Notify,
 }
 
 struct State {
@@ -55,8 +56,10 @@ impl Recovery {
         }
         let session = Arc::new(Session::connect(config.clone(), LONG_CONNECT_TIMEOUT).await?);
         let state = Mutex::new(State { session, last_error: None });
-        let shared = Arc::new(Shared { state, is_needed: Notify::new(), recovered: Notify::new() });
-        Ok(Self { task: tokio::spawn(Arc::clone(&shared).run(config)), shared })
+        let shared = Arc::new(Shared { state, is_needed: Notify::new() });
+        let (sender, recovered) = watch::channel(());
+        let task = tokio::spawn(Arc::clone(&shared).run(config, sender));
+        Ok(Self { shared, task, recovered })
     }
 
     /// Waits until the session can take a command on `key`, and also returns what remains of `limit`. A call must not
@@ -73,17 +76,22 @@ impl Recovery {
         }
         let started = Instant::now();
         let wait = async {
+            let mut recovered = self.recovered.clone();
+            recovered.mark_unchanged();
             loop {
-                let recovered = shared.recovered.notified();
                 if let Some(session) = usable() {
-                    return session;
+                    return Ok(session);
                 }
                 shared.is_needed.notify_one();
-                recovered.await;
+                if recovered.changed().await.is_err() {
+                    // fred gives the same kind to a command for a client whose task has ended.
+                    let message = "the connection's runtime has shut down, so the command was not sent";
+                    return Err(Error::new(ErrorKind::Unknown, message));
+                }
             }
         };
         if let Ok(session) = timeout(limit, wait).await {
-            return Ok((session, limit.saturating_sub(started.elapsed())));
+            return Ok((session?, limit.saturating_sub(started.elapsed())));
         }
         let message = "Request timed out while there was no working connection, so it was not sent";
         let message = match &shared.state().last_error {
@@ -101,7 +109,7 @@ impl Drop for Recovery {
 }
 
 impl Shared {
-    async fn run(self: Arc<Self>, config: Config) {
+    async fn run(self: Arc<Self>, config: Config, recovered: watch::Sender<()>) {
         loop {
             self.is_needed.notified().await;
             let old = self.session();
@@ -124,7 +132,7 @@ impl Shared {
                 Ok(new) = replacement => self.state().session = Arc::new(new),
             }
             self.state().last_error = None;
-            self.recovered.notify_waiters();
+            recovered.send_replace(());
         }
     }
 

@@ -244,3 +244,24 @@ async fn a_connection_that_recovers_is_kept_if_a_new_login_is_refused() {
     relay.conn(0).resume();
     write_eventually(&claim, &format!("{}count", server.prefix())).await;
 }
+
+#[tokio::test]
+async fn calls_do_not_wait_for_a_connection_whose_runtime_has_ended() {
+    let server = Server::dedicated().await;
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let issuer = runtime.spawn(issuer(config(&server, server.address()))).await.unwrap();
+    server.kill().await;
+    let hasty = issuer.clone().timeout(Duration::from_millis(100));
+    eventually("calls wait for a connection", TIMEOUT, async || {
+        hasty.issue("stock:1", [1; 16]).await.unwrap_err().to_string().contains("no working connection")
+    })
+    .await;
+
+    let patient = issuer.timeout(Duration::MAX);
+    let call = || tokio::time::timeout(TIMEOUT, patient.issue("stock:1", [1; 16]));
+    let (waiting, ()) = tokio::join!(biased; call(), async { runtime.shutdown_background() });
+    for result in [waiting, call().await] {
+        let error = result.expect("the call still waits").unwrap_err();
+        assert!(error.to_string().contains("runtime"), "{error}");
+    }
+}
