@@ -72,7 +72,7 @@ impl Issuer {
     #[doc = include_str!("../connection/connect.md")]
     ///
     /// The holds of a `leasehold::Client` have tokens of their own, and `Client::redis_fence` returns a fence for them.
-    /// Neither has these limits.
+    /// Both follow failovers and renewed logins as the locks do.
     ///
     /// # Errors
     ///

@@ -105,8 +105,8 @@ enum Route {
 impl RedisFence {
     /// Connects to a primary or a cluster, and creates a fence for tokens in [`scope`](crate#terms).
     ///
-    /// This is for programs without a lock client. Otherwise, use `leasehold::Client::redis_fence`, which has none of the
-    /// limits below.
+    /// This is for programs without a lock client. Otherwise, use `leasehold::Client::redis_fence`, which follows
+    /// failovers and renewed logins as the locks do.
     ///
     #[doc = include_str!("../connection/connect.md")]
     ///

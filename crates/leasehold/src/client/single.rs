@@ -254,6 +254,9 @@ impl Client {
     /// wait. If the connection stops replying, the client replaces it once all its calls in flight have timed out, or
     /// after 30 s. A call with a long timeout can therefore delay the recovery of the others.
     ///
+    /// A failover can lose the latest writes. After `SENTINEL FAILOVER`, those include the writes until the Sentinels
+    /// announce the new primary, which takes about a second.
+    ///
     /// # Failed calls
     ///
     /// A call returns an error reply of the server unchanged. Any other error says whether the command may have run. The
