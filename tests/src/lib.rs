@@ -2,7 +2,7 @@
 //!
 //! - A client polls if its push connection takes more than 250 ms to open. Call `until_push_works` before a test depends on
 //!   a push, or counts commands or connections. Give a holder `without_push` if its early renewal would be counted.
-//! - Wrap a call with a short `max_wait` in `retry_if_late`.
+//! - Wrap a call that reaches its `max_wait` in `retry_if_late`.
 //! - Start a test with `own_process!()` if it depends on global state or is a load test.
 //! - Start an `api` test about Redis itself with `redis_only!("reason")`; see `tests/src/memory.rs`. The core's doctests
 //!   use the in-memory store, unless they need a server, a database or a signal.

@@ -10,8 +10,9 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{env, fs, thread};
 
+use futures_util::FutureExt as _;
 use leasehold::blocking::{Client, QuorumClient};
-use leasehold::{ClientBuilder, ErrorKind, HoldState, LostReason, Outcome};
+use leasehold::{ClientBuilder, Error, ErrorKind, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{Limited, current_thread_runtime};
@@ -22,6 +23,11 @@ const SOON: Duration = Duration::from_secs(20);
 
 fn run<T>(future: impl Future<Output = T>) -> T {
     current_thread_runtime().block_on(future)
+}
+
+/// The blocking form of [`leasehold_tests::retry_if_late`].
+fn retry_if_late<T>(call: impl Fn() -> Result<T, Error>) -> Result<T, Error> {
+    leasehold_tests::retry_if_late(async || call()).now_or_never().unwrap()
 }
 
 fn builder(server: &Server) -> ClientBuilder<Client> {
@@ -44,7 +50,7 @@ fn a_job_keeps_its_lock_for_several_leases_and_then_hands_it_over() {
     let (server, one, two) = two_clients();
     let rival = two.lock("a").unwrap();
     let job = |held: leasehold::blocking::Held| {
-        assert!(rival.max_wait(SHORT / 2).acquire().is_busy());
+        assert!(retry_if_late(|| rival.max_wait(SHORT / 2).acquire()).is_busy());
         run(async { Inspector::on(&server).await.wait_for_queue_len("a", 0).await });
         let rival = rival.clone();
         let waiter = thread::spawn(move || rival.acquire().unwrap());
@@ -191,7 +197,8 @@ fn a_busy_multi_lock_has_released_the_other_locks_when_it_returns() {
     relay.delay(Direction::ToServer, Duration::from_millis(40));
     let distant = Client::builder(&relay.url()).prefix(server.prefix()).connect().unwrap();
     let _second = one.lock("b").unwrap().acquire().unwrap();
-    assert!(distant.all(["a", "b"]).unwrap().max_wait(Duration::from_secs(2)).acquire().is_busy());
+    let both = distant.all(["a", "b"]).unwrap().max_wait(Duration::from_secs(2));
+    assert!(retry_if_late(|| both.acquire()).is_busy());
     assert!(one.lock("a").unwrap().inspect().unwrap().is_free());
 }
 
@@ -362,7 +369,7 @@ fn a_limited_campaign_and_a_new_value_work_without_async() {
     let one = one.election("a").unwrap();
     let two = two.election("a").unwrap();
     let mut leadership = one.no_wait().campaign("starting").unwrap();
-    assert!(two.max_wait(Duration::from_millis(1_500)).campaign("two").is_busy());
+    assert!(retry_if_late(|| two.max_wait(Duration::from_millis(1_500)).campaign("two")).is_busy());
     leadership.set_value("ready").unwrap();
     assert_eq!((two.leader().unwrap().unwrap().value(), leadership.value()), ("ready", "ready"));
 }

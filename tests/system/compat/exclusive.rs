@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Holder, Outcome};
+use leasehold::{ErrorKind, Holder, Outcome};
 use leasehold_testkit::{eventually, scale_timeout};
 use leasehold_tests::{Limited, acquire_free, wait_for_waiters};
 use tokio::task::JoinSet;
@@ -107,7 +107,9 @@ async fn old_waiters_are_served_in_order_after_a_limited_wait_between_them_ends(
         }
         let last = old.enqueue(&job).await;
         assert_eq!(old.inspect(&job).await.waiters, 3);
-        assert!(limited.await.is_busy());
+        // The call times out if the reply to its withdrawal is late. It must leave the queue in both cases.
+        let error = limited.await.unwrap_err();
+        assert!(matches!(error.kind(), ErrorKind::Busy | ErrorKind::TimedOut), "{error}");
         eventually("the new waiter has left", TIMEOUT, async || old.inspect(&job).await.waiters == 2).await;
 
         for waiter in [first, last] {
