@@ -15,7 +15,7 @@ use leasehold::blocking::{Client, QuorumClient};
 use leasehold::{ClientBuilder, Error, ErrorKind, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{Limited, current_thread_runtime};
+use leasehold_tests::{COMMAND_TIMEOUT, Limited, current_thread_runtime};
 
 use crate::support::{SEVERAL_RENEWALS, SHORT};
 
@@ -31,7 +31,7 @@ fn retry_if_late<T>(call: impl Fn() -> Result<T, Error>) -> Result<T, Error> {
 }
 
 fn builder(server: &Server) -> ClientBuilder<Client> {
-    Client::builder(&server.url()).prefix(server.prefix())
+    Client::builder(&server.url()).prefix(server.prefix()).command_timeout(COMMAND_TIMEOUT)
 }
 
 fn two_clients() -> (Server, Client, Client) {

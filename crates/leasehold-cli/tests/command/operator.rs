@@ -18,7 +18,8 @@ async fn expect(server: &Server, prefix: &str, arguments: &[&str], code: i32) ->
 
 /// Connects a client that does not renew during a test.
 async fn patient_client(server: &Server) -> Client {
-    Client::builder(&server.url()).prefix(server.prefix()).lease(LEASE).connect().await.unwrap()
+    let builder = Client::builder(&server.url()).prefix(server.prefix());
+    builder.lease(LEASE).command_timeout(TIMEOUT).connect().await.unwrap()
 }
 
 async fn acquire(client: &Client, kind: Kind, name: &str) -> Guard {
