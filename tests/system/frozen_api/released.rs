@@ -2695,3 +2695,8 @@ fn fencing_Issuer_connect(config: fred::types::config::Config) -> impl std::futu
 fn fencing_RedisFence_connect(config: fred::types::config::Config, scope: impl std::convert::Into<std::sync::Arc<str>>) -> impl std::future::Future<Output = std::result::Result<leasehold_fencing::RedisFence, fred::error::Error>> { <leasehold_fencing::RedisFence>::connect(config, scope) }
 fn fencing_RedisFence_connect_is_Send(config: fred::types::config::Config, scope: impl std::convert::Into<std::sync::Arc<str>> + Send) -> impl std::future::Future<Output = std::result::Result<leasehold_fencing::RedisFence, fred::error::Error>> + Send { <leasehold_fencing::RedisFence>::connect(config, scope) }
 }
+pub mod v0_10_0 {
+pub const FEATURES: &[&str] = &["leasehold-fencing/default", "leasehold-fencing/http", "leasehold-fencing/issue", "leasehold-fencing/mysql", "leasehold-fencing/object-store", "leasehold-fencing/postgres", "leasehold-fencing/redis", "leasehold-fencing/serde", "leasehold-fencing/sqlite", "leasehold-fencing/tracing", "leasehold/blocking", "leasehold/default", "leasehold/memory", "leasehold/metrics", "leasehold/schedule", "leasehold/serde", "leasehold/tls", "leasehold/tls-aws-lc", "leasehold/tls-ring", "leasehold/unix-sockets"];
+use leasehold_fencing::Transport as _;
+fn Client_redis_fence<'this>(this: &'this leasehold::Client, scope: impl std::convert::Into<std::sync::Arc<str>>) -> (std::result::Result<leasehold_fencing::RedisFence, leasehold::Error>,) { let exact = (<leasehold::Client>::redis_fence(this, scope),); exact }
+}

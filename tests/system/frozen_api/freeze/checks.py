@@ -44,6 +44,7 @@ class Crate:
 
     def __init__(self, document: Json, public: dict[str, str]) -> None:
         self.items: dict[int, Json] = {int(key): item for key, item in document["index"].items() if is_public(item)}
+        self.hidden = {int(key) for key in document["index"]} - self.items.keys()
         definitions = {int(key): "::".join(entry["path"]) for key, entry in document["paths"].items()}
         self.syntax = Syntax(definitions, public)
         self.traits = {int(key) for key, entry in document["paths"].items() if entry["kind"] == "trait"}
@@ -74,8 +75,8 @@ class Crate:
         impls: set[int] = set()
         for path, item in self.exports:
             yield Check(path, [f"use {path} as _;"])
-            if "::" not in self.syntax.definitions[item]:
-                # Only the path of a re-exported crate is pinned.
+            if "::" not in self.syntax.definitions[item] or item in self.hidden:
+                # Only the path of a re-exported crate or hidden item is pinned.
                 continue
             original = self.syntax.name(item)
             if original != path:
