@@ -63,8 +63,8 @@ local function compare(token, mark)
   return ours == stored and token.holder == mark.holder and 'same' or 'refused'
 end
 
--- Returns the ID of the claim that owns the mark, or nil and the rejection reply. A token without a claim ID matches
--- every claim of that token.
+-- Returns the token's claim, or nil and the rejection reply. Unless the claim is new, the caller must call `keep_mark`.
+-- A token without a claim ID matches every claim of that token.
 local function check_token(key, token, may_claim, ttl)
   local mark = read_mark(key, #token.resource + 65536)
   if mark == false then
@@ -82,8 +82,7 @@ local function check_token(key, token, may_claim, ttl)
   end
   if verdict == 'newer' then
     write_mark(key, token, ttl)
-    return token.claim_id
+    return {id = token.claim_id, is_new = true}
   end
-  keep_mark(key, ttl)
-  return mark.claim_id
+  return {id = mark.claim_id, is_new = false}
 end

@@ -22,11 +22,49 @@
 local COMMAND_START = 7
 local mark_key, may_claim, ttl = KEYS[1], ARGV[4] ~= 'hold', ARGV[5]
 local token = {sequence = ARGV[1], holder = ARGV[2], resource = ARGV[3], claim_id = ARGV[6]}
-local claim_id, rejection = check_token(mark_key, token, may_claim, ttl)
+
+local function run_command()
+  return ARGV[COMMAND_START] ~= nil and redis.call(unpack(ARGV, COMMAND_START))
+end
+
+-- A later renewal would undo a command that sets the mark's expiry.
+local function command_names_mark()
+  for index = 2, #KEYS do
+    if KEYS[index] == mark_key then
+      return true
+    end
+  end
+  return false
+end
+
+-- A later renewal would fail a call whose command has run. Redis 6 cannot check the ACL.
+local function is_renewal_denied()
+  return ttl ~= '0' and redis.acl_check_cmd and not redis.acl_check_cmd('PEXPIRE', mark_key, ttl)
+end
+
+-- The server checks its memory only before a script's first write, so that must be the command.
+local function run_command_and_keep_mark()
+  -- Since Redis 7, `pcall` turns an error reply into a string. `xpcall` leaves it unchanged.
+  local succeeded, result = xpcall(run_command, function(failure) return failure end)
+  if not succeeded then
+    pcall(keep_mark, mark_key, ttl)
+    error(result, 0)
+  end
+  keep_mark(mark_key, ttl)
+  return result
+end
+
+local claim, rejection = check_token(mark_key, token, may_claim, ttl)
 if rejection then
   return rejection
 end
-if not ARGV[COMMAND_START] then
-  return {'ok', false, claim_id}
+local reply
+if claim.is_new then
+  reply = run_command()
+elseif command_names_mark() or is_renewal_denied() then
+  keep_mark(mark_key, ttl)
+  reply = run_command()
+else
+  reply = run_command_and_keep_mark()
 end
-return {'ok', redis.call(unpack(ARGV, COMMAND_START)), claim_id}
+return {'ok', reply, claim.id}

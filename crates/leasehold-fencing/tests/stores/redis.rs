@@ -207,3 +207,64 @@ async fn marks_can_be_kept_for_the_longest_duration() {
     fence.claim(&token("stock", 8, 2), "mark").await.unwrap().call(set("value", "1")).await.unwrap();
     assert!(fence.claim(&token("stock", 7, 1), "mark").await.unwrap_err().is_refused());
 }
+
+/// The second fence removes the expiry that the first has set, which is a write too.
+#[tokio::test]
+async fn a_full_server_refuses_writes_and_answers_reads_while_the_mark_is_renewed() {
+    let server = Server::dedicated().await;
+    let mut admin = server.admin().await;
+    let fence = stock_fence(&server).await;
+    let ours = token("stock", 7, 1);
+    let permanent = fence.claim(&ours, "mark").await.unwrap();
+    let expiring = fence.keep_marks(Duration::from_secs(3_600)).claim(&ours, "mark").await.unwrap();
+    expiring.call(set("value", "1")).await.unwrap();
+    admin.call(&["CONFIG", "SET", "maxmemory", "1"]).await;
+    for (claim, renewed) in [(expiring, 601..=3_600), (permanent, -1..=-1)] {
+        admin.call(&["EXPIRE", "mark", "600"]).await;
+        let error = claim.call(set("value", "2")).await.unwrap_err();
+        assert!(error.to_string().contains("OOM"), "{error}");
+        assert!(renewed.contains(&admin.call(&["TTL", "mark"]).await.int()));
+
+        admin.call(&["EXPIRE", "mark", "600"]).await;
+        assert_eq!(claim.call(get("value")).await.unwrap().as_u64(), Some(1));
+        assert!(renewed.contains(&admin.call(&["TTL", "mark"]).await.int()));
+    }
+}
+
+/// A call that raises the mark renews nothing, so the script does not catch its error.
+#[tokio::test]
+async fn renewing_the_mark_does_not_change_the_error_of_a_command() {
+    let server = Server::dedicated().await;
+    let fence = stock_fence(&server).await.keep_marks(Duration::from_secs(60));
+    server.admin().await.call(&["LPUSH", "list", "x"]).await;
+    for (sequence, command) in
+        (1..).zip([get("list"), FencedCommand::new("NONSENSE"), FencedCommand::new("GET")])
+    {
+        let ours = token("stock", sequence, 1);
+        let without_line_numbers = async || {
+            let error = fence.claim_and_call(&ours, "mark", command.clone()).await.unwrap_err();
+            format!("{error:?}").replace(char::is_numeric, "")
+        };
+        assert_eq!(without_line_numbers().await, without_line_numbers().await);
+    }
+}
+
+#[tokio::test]
+async fn a_command_can_set_the_expiry_of_its_own_mark() {
+    let server = Server::dedicated().await;
+    let claim = stock_fence(&server).await.claim(&token("stock", 7, 1), "mark").await.unwrap();
+    claim.call(FencedCommand::new("EXPIRE").key("mark").arg("600")).await.unwrap();
+    assert!(server.admin().await.call(&["TTL", "mark"]).await.int() > 0);
+}
+
+#[tokio::test]
+async fn no_command_runs_if_the_user_may_not_renew_the_mark() {
+    let server = Server::builder().dedicated().acl("~* +@all -pexpire").start().await;
+    if server.lacks("redis.acl_check_cmd", (7, 0)) {
+        return;
+    }
+    let fence = RedisFence::new(client_at(&server.url()).await, "stock").timeout(TIMEOUT);
+    let claim = fence.keep_marks(Duration::from_secs(60)).claim(&token("stock", 7, 1), "mark").await.unwrap();
+    claim.call(set("value", "1")).await.unwrap_err();
+    assert_eq!(server.admin().await.call(&["EXISTS", "value"]).await.int(), 0);
+}
