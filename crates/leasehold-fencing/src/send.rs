@@ -22,6 +22,8 @@ const REDIRECTED: &str = "Too many redirections";
 /// fred's error for a redirection, and also for a command whose connection fred closed before the reply.
 const REDIRECTED_OR_DROPPED: &str = "Too many failed write attempts";
 
+const MAY_HAVE_RUN: &str = "the command may or may not have run";
+
 /// Whether running a command twice is harmless.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Repeat {
@@ -105,9 +107,9 @@ pub(crate) fn explain(error: Error) -> Error {
         "give the mark and the command's keys the same hash tag, as in mark:{42} and stock:{42}"
     } else if details.starts_with("MOVED") {
         "the server is a cluster node, so the fred client needs a clustered configuration"
-    } else if details.starts_with("CLUSTERDOWN") {
-        // fred closes the connection at this reply, and gives it to every call in flight.
-        "the command may or may not have run"
+    } else if details.starts_with("CLUSTERDOWN") && !details.ends_with(MAY_HAVE_RUN) {
+        // fred closes the connection at this reply, and gives it to every call in flight. A lock client says so itself.
+        MAY_HAVE_RUN
     } else if details.starts_with(REDIRECTED_OR_DROPPED) {
         "the connection was replaced, and the command may or may not have run"
     } else {

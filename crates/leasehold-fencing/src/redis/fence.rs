@@ -25,6 +25,8 @@ use crate::verdict::Mark;
 
 static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fenced.lua")));
 
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// A fence for data in Redis or Valkey. It checks the token and runs the command in one atomic script.
 ///
 /// You choose the key of the mark, which must be in the same cluster slot as the data. If the lock, its
@@ -89,7 +91,8 @@ static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fen
 pub struct RedisFence {
     route: Route,
     scope: Scope,
-    timeout: Duration,
+    /// `None` selects the default of the route.
+    timeout: Option<Duration>,
     keep: Option<Duration>,
     /// Limits the warning about a command on its own mark to one for the fence and its clones.
     own_mark_warning: Arc<Once>,
@@ -154,16 +157,19 @@ impl RedisFence {
         Self {
             route,
             scope: Scope::new(scope),
-            timeout: Duration::from_secs(1),
+            timeout: None,
             keep: None,
             own_mark_warning: Arc::new(Once::new()),
         }
     }
 
     /// Sets the timeout for each call. The default is 1 second.
+    ///
+    /// For the fence of `leasehold::Client::redis_fence`, the default grows with the round trip, and excludes the time to
+    /// open a connection. A timeout that you set is used unchanged, and covers the whole call.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.timeout = timeout;
+        self.timeout = Some(timeout);
         self
     }
 
@@ -276,10 +282,11 @@ impl RedisFence {
     ) -> Result<Value, Error> {
         match &self.route {
             Route::Fred(connection) => {
-                Sender { connection, timeout: self.timeout, repeat }.send(command, mark, arguments).await
+                let timeout = self.timeout.unwrap_or(DEFAULT_TIMEOUT);
+                Sender { connection, timeout, repeat }.send(command, mark, arguments).await
             }
             Route::LockClient(transport) => {
-                let remaining = self.timeout.saturating_sub(started.elapsed());
+                let remaining = self.timeout.map(|timeout| timeout.saturating_sub(started.elapsed()));
                 transport.send(command, mark, arguments, remaining).await.map_err(explain)
             }
         }
@@ -422,7 +429,7 @@ impl fmt::Debug for RedisFence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RedisFence")
             .field("scope", &self.scope)
-            .field("timeout", &self.timeout)
+            .field("timeout", &self.timeout.unwrap_or(DEFAULT_TIMEOUT))
             .field("keep", &self.keep)
             .finish_non_exhaustive()
     }

@@ -13,12 +13,12 @@ use futures_util::future::BoxFuture;
 pub trait Transport: Send + Sync {
     /// Sends `command` to the server that has `key`, so that it runs at most once. `arguments` must include the key.
     ///
-    /// The call ends within `timeout`. An error reply of the server is returned unchanged.
+    /// The call ends within `timeout`, or else has the client's default. An error reply keeps its kind and its leading text.
     fn send<'a>(
         &'a self,
         command: &'static str,
         key: &'a [u8],
         arguments: Vec<Bytes>,
-        timeout: Duration,
+        timeout: Option<Duration>,
     ) -> BoxFuture<'a, Result<Value, Error>>;
 }

@@ -10,7 +10,7 @@ mod redis;
 pub(crate) use memory::{ADDRESS as MEMORY_ADDRESS, Connection as MemoryConnection, Memory};
 pub(crate) use quorum::Quorum;
 pub(crate) use redis::{
-    Connector, Endpoint, EndpointError, Environment, MapAddress, NodeConfig, Provider, Route, Router,
+    Connector, Endpoint, EndpointError, Environment, Failure, MapAddress, NodeConfig, Provider, Route, Router,
 };
 #[cfg(test)]
 pub(crate) use redis::{find_script, transport};

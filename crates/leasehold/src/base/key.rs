@@ -106,12 +106,6 @@ impl Keys {
         Self::new("", layout::name_of(key)?).ok()
     }
 
-    /// Returns the keys of an unused lock in a cluster slot.
-    pub(crate) fn in_slot(slot: u16) -> Self {
-        let tag = Layout::Untagged(slot).side_tag("");
-        Self { name: format!("{{{tag}}}").into(), kind: Kind::Lock, layout: Layout::OnlyTag }
-    }
-
     /// Returns these keys with their kind set to `kind`.
     pub(crate) fn of_kind(self, kind: Kind) -> Self {
         Self { kind, ..self }

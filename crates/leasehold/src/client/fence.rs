@@ -9,8 +9,8 @@ use fred::types::Value;
 use futures_util::future::BoxFuture;
 use leasehold_fencing::Transport;
 
-use crate::backend::Router;
 use crate::backend::api::{BackendError, BackendErrorKind};
+use crate::backend::{Failure, Router};
 use crate::engine::Driver;
 
 pub(super) struct FenceTransport {
@@ -25,7 +25,7 @@ impl Transport for FenceTransport {
         command: &'static str,
         key: &'a [u8],
         arguments: Vec<Bytes>,
-        timeout: Duration,
+        timeout: Option<Duration>,
     ) -> BoxFuture<'a, Result<Value, Error>> {
         Box::pin(async move {
             if let Err(error) = self.driver.context.ensure_not_forked() {
@@ -37,14 +37,18 @@ impl Transport for FenceTransport {
                     format!("a fenced call needs a tokio runtime; {NOT_RUN}"),
                 ));
             }
-            self.router
-                .send_fenced(command, key, &arguments, timeout)
-                .await
-                .map_err(|error| to_fred(&error))?
+            match self.router.send_fenced(command, key, &arguments, timeout).await {
+                Ok(Err(reply)) if Failure::of(&reply) == Failure::SharedReply => {
+                    Err(Error::new(reply.kind().clone(), format!("{}; {MAY_HAVE_RUN}", reply.details())))
+                }
+                Ok(reply) => reply,
+                Err(error) => Err(to_fred(&error)),
+            }
         })
     }
 }
 
+const MAY_HAVE_RUN: &str = "the command may or may not have run";
 const NOT_RUN: &str = "the command has not run";
 
 /// Converts the error of a call that has got no reply.
@@ -58,6 +62,6 @@ fn to_fred(error: &BackendError) -> Error {
         BackendErrorKind::Protocol => ErrorKind::Protocol,
         _ => ErrorKind::IO,
     };
-    let outcome = if error.may_have_run { "the command may or may not have run" } else { NOT_RUN };
+    let outcome = if error.may_have_run { MAY_HAVE_RUN } else { NOT_RUN };
     Error::new(kind, format!("{error}; {outcome}"))
 }

@@ -246,21 +246,40 @@ impl Client {
     ///
     /// # Connections
     ///
-    /// The client's fences share a connection to each primary. The first call opens it, within that call's
-    /// [timeout](RedisFence::timeout). Calls from other runtimes than the one that connected the client share a second
-    /// connection. No renewal waits behind a large write, but a slow command still blocks the whole server.
+    /// The client's fences share a connection to each primary, which the first call opens. Calls from other runtimes than
+    /// the one that connected the client share a second connection. No renewal waits behind a large write, but other
+    /// fenced calls do, and a slow command blocks the whole server.
     ///
     /// A connection has at most 16 MiB of commands in flight, and no command counts as more than 4 MiB. Further calls
     /// wait. If the connection stops replying, the client replaces it once all its calls in flight have timed out, or
-    /// after 30 s. A call with a long timeout can therefore delay the recovery of the others.
+    /// after another 30 s without a reply. A call with a long timeout can therefore delay the recovery of the others.
+    ///
+    /// The client sends a `PING` every 30 s. If a blocked runtime has missed one, the next call first checks the
+    /// connection, and replaces it if the server has closed it. That check does not cover an idle limit below 31 s.
     ///
     /// A failover can lose the latest writes. After `SENTINEL FAILOVER`, those include the writes until the Sentinels
     /// announce the new primary, which takes about a second.
     ///
+    /// # Timeouts
+    ///
+    /// By default, a call waits for each reply for 1 s plus twice the measured round trip, whatever the
+    /// [`command_timeout`](ClientBuilder::command_timeout) is. Before that, it waits for up to
+    /// [`connect_timeout`](ClientBuilder::connect_timeout) for:
+    ///
+    /// - the first attempt to connect to a server;
+    /// - the first attempt to reconnect, while the locks are connected;
+    /// - the check of a connection whose runtime was blocked.
+    ///
+    /// After a failed attempt, or while the connection does not reply, a call ends after one timeout.
+    ///
+    /// A timeout that you set with [`RedisFence::timeout`] covers the whole call, including these waits.
+    ///
     /// # Failed calls
     ///
-    /// A call returns an error reply of the server unchanged. Any other error says whether the command may have run. The
-    /// fence works while the client is [closing](Self::close_within). After that, and in a forked child, calls fail at
+    /// A call returns an error reply of the server unchanged. Any other error says whether the command may have run. So
+    /// does a reply that ends the connection, such as `NOAUTH` or `CLUSTERDOWN`, because every call in flight receives it.
+    ///
+    /// The fence works while the client is [closing](Self::close_within). After that, and in a forked child, calls fail at
     /// once.
     ///
     /// # Errors

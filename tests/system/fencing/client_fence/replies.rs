@@ -3,7 +3,7 @@
 use fred::types::config::Config;
 use leasehold::Client;
 use leasehold_fencing::{FenceError, FencedCommand, RedisClaim, RedisFence};
-use leasehold_testkit::{Fault, Proxy, Server};
+use leasehold_testkit::{Direction, Fault, Proxy, Relay, Server};
 use leasehold_tests::COMMAND_TIMEOUT;
 
 use super::{claim, fence_of, increment};
@@ -69,4 +69,32 @@ async fn only_a_leading_code_affects_the_routing() {
         answer(of_redis_6).await != first
     })
     .await;
+}
+
+/// fred closes the connection at the first call's reply, and gives that reply to the second call too.
+#[tokio::test]
+async fn a_reply_that_ends_the_connection_says_that_the_command_may_have_run() {
+    use fred::error::ErrorKind::{Auth, Cluster};
+
+    for (reply, kind) in
+        [("NOAUTH Authentication required.", Auth), ("CLUSTERDOWN The cluster is down", Cluster)]
+    {
+        let server = Server::builder().dedicated().acl("~* &* +@all").start().await;
+        let proxy = Proxy::to(&server);
+        let relay = Relay::to_address(&proxy.address());
+        let client = Client::connect(&server.url_through(&relay.address())).await.unwrap();
+        let claim = claim(&fence_of(&client).timeout(super::TIMEOUT), "{a}").await;
+        let mut fault = Some(Fault::Answered(format!("-{reply}\r\n")));
+        proxy.on_request(move |request| request.script.and_then(|_| fault.take()));
+        relay.pause(Direction::ToClient);
+        let resume = async {
+            let has_run = async || crate::support::exists(&server, "{a}:count").await;
+            leasehold_testkit::eventually("the second write has run", super::TIMEOUT, has_run).await;
+            relay.resume();
+        };
+        let write = || error_of(&claim, increment("{a}"));
+        let (first, second, ()) = tokio::join!(write(), write(), resume);
+        let expected = (kind, format!("{reply}; the command may or may not have run"));
+        assert_eq!([&first, &second], [&expected; 2]);
+    }
 }

@@ -10,6 +10,7 @@ mod scripts;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use codec::error::Failure;
 pub(crate) use conn::config::NodeConfig;
 pub(crate) use conn::endpoint::Endpoint;
 pub(crate) use conn::endpoint_error::EndpointError;

@@ -1,6 +1,7 @@
 //! The simulated processes, network and servers.
 
 mod deployment;
+mod executions;
 mod interception;
 mod machine;
 mod network;
@@ -19,6 +20,7 @@ use futures_util::future::LocalBoxFuture;
 use parking_lot::{Mutex, MutexGuard};
 
 pub(super) use self::deployment::{Deployment, Failover, Layout};
+pub(super) use self::executions::Executions;
 pub(super) use self::interception::{PushFault, RequestFault};
 pub(super) use self::network::{Host, Network};
 pub(super) use self::occupancy::{Sample, Samples};

@@ -10,7 +10,11 @@ use crate::base::Keys;
 pub(crate) const SLOTS: usize = 16_384;
 
 pub(crate) fn slot(keys: &Keys) -> usize {
-    fred::util::redis_keyslot(keys.name().as_bytes()).into()
+    slot_of_key(keys.name().as_bytes())
+}
+
+pub(crate) fn slot_of_key(key: &[u8]) -> usize {
+    fred::util::redis_keyslot(key).into()
 }
 
 /// Returns the redirection in an error reply, such as `MOVED <slot> <address>`.

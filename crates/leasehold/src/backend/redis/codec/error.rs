@@ -115,13 +115,14 @@ impl ErrorDecoder {
             let message = format!("the connection to {} was lost: a new login was refused", self.address);
             return BackendError::maybe_applied(Unavailable, message);
         }
+        let failure = Failure::of(error);
         let specific = self.specific(error).map(|decoded| BackendError {
-            may_have_run: decoded.may_have_run || ends_connection(error),
+            may_have_run: decoded.may_have_run || failure == Failure::SharedReply,
             ..decoded
         });
         specific.unwrap_or_else(|| match error.kind() {
             ErrorKind::Timeout => BackendError::timed_out(&self.address),
-            _ if was_not_sent(error) => self.disconnected(),
+            _ if failure == Failure::NotSent => self.disconnected(),
             _ => {
                 let message = format!("the connection to {} was lost: {}", self.address, cause(error));
                 BackendError::maybe_applied(Unavailable, message).with_detail(io_cause::of(error))
@@ -277,10 +278,37 @@ fn unwrap_script_error(reply: &str) -> &str {
     reply.strip_prefix("Invalid argument: ").filter(|rest| rest.starts_with("WRONGTYPE")).unwrap_or(reply)
 }
 
-/// Returns `true` for the few errors of fred that prove that the command was not sent.
-fn was_not_sent(error: &Error) -> bool {
-    let unsent = ["Client is not initialized", "Failed to send command to router"];
-    *error.kind() == ErrorKind::Backpressure || unsent.iter().any(|start| error.details().starts_with(start))
+/// What an error of fred says about its command.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Failure {
+    /// The server has replied to this command with the error.
+    Reply,
+    /// The reply has [ended the connection](ends_connection), and may belong to another command. This one may have run.
+    SharedReply,
+    NotSent,
+    /// The command may have run.
+    NoReply,
+}
+
+impl Failure {
+    pub(crate) fn of(error: &Error) -> Self {
+        use ErrorKind::{Auth, Backpressure, Cluster, Config, InvalidArgument, InvalidCommand, Unknown};
+        // fred gives the kind `Unknown` to most replies, but also to errors of its own.
+        const UNSENT: [&str; 2] = ["Client is not initialized", "Failed to send command to router"];
+        const UNANSWERED: [&str; 3] =
+            ["channel closed", "Failed to route command", "Too many failed write attempts"];
+        let is_one_of = |starts: &[&str]| starts.iter().any(|start| error.details().starts_with(start));
+        match error.kind() {
+            Backpressure => Self::NotSent,
+            _ if is_one_of(&UNSENT) => Self::NotSent,
+            _ if is_one_of(&UNANSWERED) => Self::NoReply,
+            // This is the reply to a renewed login, which fred passes to all calls in flight.
+            _ if is_one_of(&["WRONGPASS"]) => Self::NoReply,
+            _ if ends_connection(error) => Self::SharedReply,
+            Auth | Cluster | Config | InvalidArgument | InvalidCommand | Unknown => Self::Reply,
+            _ => Self::NoReply,
+        }
+    }
 }
 
 /// Returns `true` for the replies at which fred closes the connection. It gives that error to every call in flight,
@@ -302,18 +330,7 @@ pub(crate) fn is_demotion(reply: &str) -> bool {
 /// Returns `true` if the server replied, possibly with an error.
 pub(crate) fn is_reply<T>(result: &Result<T, Error>) -> bool {
     let Err(error) = result else { return true };
-    !matches!(error.kind(), ErrorKind::Timeout | ErrorKind::IO | ErrorKind::Canceled)
-}
-
-/// Returns `true` if `error` is the server's reply to a command. fred gives the kind `Unknown` to most replies, but also
-/// to a few errors of its own.
-pub(crate) fn is_error_reply(error: &Error) -> bool {
-    use ErrorKind::{Auth, Cluster, Config, InvalidArgument, InvalidCommand, Unknown};
-    // `WRONGPASS` answers a renewed login, and fred passes it to all calls in flight.
-    let others = ["channel closed", "Failed to route command", "Too many failed write attempts", "WRONGPASS"];
-    matches!(error.kind(), Auth | Cluster | Config | InvalidArgument | InvalidCommand | Unknown)
-        && !was_not_sent(error)
-        && !others.iter().any(|start| error.details().starts_with(start))
+    matches!(Failure::of(error), Failure::Reply | Failure::SharedReply)
 }
 
 #[cfg(test)]

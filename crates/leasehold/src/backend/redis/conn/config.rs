@@ -48,6 +48,13 @@ pub(crate) struct NodeConfig {
     pub(crate) held_by: HeldBy,
 }
 
+impl NodeConfig {
+    /// Returns how long an attempt to connect to a Sentinel, or to a node for its slot map, may take.
+    pub(crate) fn discovery_timeout(&self) -> Duration {
+        self.slow_connect_timeout.unwrap_or(self.connect_timeout)
+    }
+}
+
 impl Default for NodeConfig {
     fn default() -> Self {
         Self {

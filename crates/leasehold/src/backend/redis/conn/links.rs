@@ -218,6 +218,10 @@ impl Links {
         self.changed.notify_waiters();
     }
 
+    pub(crate) fn forget_failure(&self) {
+        self.state.lock().failure = None;
+    }
+
     /// Sends one command, and records whether and when the server replied.
     pub(crate) async fn send(
         &self,

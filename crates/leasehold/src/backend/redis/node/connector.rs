@@ -191,7 +191,7 @@ impl Connector {
     pub(crate) async fn open_discovery(&self, endpoint: &Endpoint) -> Result<(Connection, ErrorDecoder)> {
         let errors = self.errors(endpoint);
         let name = connection_name(&self.config, self.client);
-        let limit = self.config.slow_connect_timeout.unwrap_or(self.config.connect_timeout);
+        let limit = self.config.discovery_timeout();
         let (connection, _) =
             Box::pin(Connection::open(&self.dialer, endpoint, Purpose::Discovery, &name, &errors, limit))
                 .await?;

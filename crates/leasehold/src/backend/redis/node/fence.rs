@@ -1,6 +1,6 @@
 //! A connection for the commands of `Client::redis_fence`.
 //!
-//! A fenced command can be large or slow, so it never shares a connection with the locks. It has [`Links`] of its own,
+//! A fenced command can be large or slow, so it never shares a connection with the locks. It has a [`FenceLink`] of its own,
 //! and therefore affects neither their window, nor their detection of stalls, nor their round trip.
 //!
 //! fred's queue has no bound, and keeps a command after its call has ended. Each command therefore uses up *credits* for
@@ -17,12 +17,13 @@ use futures_util::future::join;
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::timeout;
 
-use super::calls_in_flight::CallsInFlight;
+use super::fence_calls::FenceCalls;
+use super::fence_link::FenceLink;
 use super::state::NodeState;
 use super::supervise;
-use crate::backend::api::{BackendError, BackendErrorKind, Result, Timeout};
-use crate::backend::redis::codec::error::{is_demotion, is_error_reply};
-use crate::backend::redis::conn::{Link, Links, Session};
+use crate::backend::api::{BackendError, Result, Timeout};
+use crate::backend::redis::codec::error::{Failure, is_demotion};
+use crate::backend::redis::conn::Session;
 use crate::base::Moment;
 
 /// A credit is one byte. The commands that have just got their credits can follow the `PING` that returns them, so twice
@@ -38,16 +39,13 @@ const COMMAND_OVERHEAD: usize = 1_024;
 /// The `PING` waits for as long as its connection is open.
 const PING_GRACE: Duration = Duration::from_secs(24 * 3_600);
 
-/// The only link of a fence's own `Links`, whichever runtime drives it.
-const LINK: Link = Link::Background;
-
-/// The server's reply to a fenced command, which may be an error.
+/// The server's reply to a fenced command, which may be an error. That includes a [`Failure::SharedReply`].
 pub(crate) type FencedReply = std::result::Result<Value, Error>;
 
 pub(crate) struct FenceConnection {
     state: Arc<NodeState>,
-    links: Links,
-    calls: CallsInFlight,
+    link: FenceLink,
+    calls: FenceCalls,
     credits: Semaphore,
     needs_ping: Notify,
 }
@@ -55,9 +53,9 @@ pub(crate) struct FenceConnection {
 impl FenceConnection {
     pub(super) fn new(state: Arc<NodeState>) -> Self {
         Self {
-            links: state.links.separate(),
+            link: FenceLink::new(Arc::clone(&state)),
             state,
-            calls: CallsInFlight::default(),
+            calls: FenceCalls::default(),
             credits: Semaphore::new(CREDITS),
             needs_ping: Notify::new(),
         }
@@ -65,87 +63,76 @@ impl FenceConnection {
 
     /// Keeps the connection open until the node is closed, or the current runtime shuts down.
     pub(super) async fn run(self: Arc<Self>) {
-        let supervise = supervise::run_for_fence(&self.state, &self.links, &self.calls);
+        let supervise = supervise::run_for_fence(&self.state, &self.link.links, &self.calls);
         join(supervise, self.state.closed.run_until_cancelled(self.return_credits())).await;
     }
 
-    /// Sends a command once. Fails only if there is no reply by `deadline`.
+    /// Sends a command once. Without a `deadline`, the default timeout applies.
     pub(crate) async fn send(
         &self,
         command: &'static str,
         arguments: Vec<Bytes>,
-        deadline: Moment,
+        deadline: Option<Moment>,
     ) -> Result<FencedReply> {
         let state = &self.state;
-        let session = self.admit(&arguments, deadline).await?;
+        let admitted = state.closed.run_until_cancelled(self.admit(&arguments, deadline)).await;
+        let (session, deadline) = admitted.ok_or_else(BackendError::closed)??;
         let remaining = deadline.since(state.clock.now());
         if remaining.is_zero() {
             return Err(BackendError::overloaded(state.address()));
         }
-        let _in_flight = self.calls.insert(deadline);
+        let _in_flight = self.calls.note_sent(deadline);
         let unanswered = PingOnDrop(&self.needs_ping);
-        let reply = self.links.send(&session, command, arguments, remaining.into()).await;
+        let reply = self.link.links.send(&session, command, arguments, remaining.into()).await;
         std::mem::forget(unanswered);
-        match &reply {
-            Ok(_) => Ok(reply),
-            Err(error) if is_error_reply(error) => {
-                if is_demotion(error.details()) {
-                    self.note_demotion();
-                }
-                Ok(reply)
-            }
-            Err(_) if state.closed.is_cancelled() => {
+        let Err(error) = &reply else { return Ok(reply) };
+        if is_demotion(error.details()) {
+            self.note_demotion();
+        }
+        match Failure::of(error) {
+            Failure::Reply | Failure::SharedReply => Ok(reply),
+            Failure::NotSent | Failure::NoReply if state.closed.is_cancelled() => {
                 Err(BackendError { may_have_run: true, ..BackendError::closed() })
             }
-            Err(error) => Err(state.errors.command(error)),
+            Failure::NotSent | Failure::NoReply => Err(state.errors.command(error)),
         }
     }
 
     /// Replaces the connection, because its server is no longer the primary.
     pub(super) fn note_demotion(&self) {
-        self.links.note_demotion();
+        self.link.links.note_demotion();
     }
 
-    /// Waits for the command's credits, in order of arrival, and then for a usable session.
-    async fn admit(&self, arguments: &[Bytes], deadline: Moment) -> Result<Arc<Session>> {
-        let state = &self.state;
+    /// Waits for the command's credits, in order of arrival, and then for a usable session. Also returns the deadline for
+    /// the reply.
+    async fn admit(&self, arguments: &[Bytes], deadline: Option<Moment>) -> Result<(Arc<Session>, Moment)> {
+        let _waiting = self.calls.note_waiting();
+        self.link.probe_if_silent();
+        let deadline = match deadline {
+            Some(deadline) => deadline,
+            None => self.link.default_deadline().await,
+        };
+        let admitted = async {
+            // No `PING` returns credits without a session, so a call that is refused must not wait for them.
+            self.link.session().await?;
+            self.take_credits(arguments).await;
+            self.link.session().await
+        };
+        let admitted = timeout(deadline.since(self.state.clock.now()), admitted).await;
+        let session = admitted.map_err(|_| self.link.not_sent())??;
+        Ok((session, deadline))
+    }
+
+    async fn take_credits(&self, arguments: &[Bytes]) {
         let size = COMMAND_OVERHEAD + arguments.iter().map(Bytes::len).sum::<usize>();
         let cost = u32::try_from(size.min(LOW_CREDITS)).unwrap_or(u32::MAX);
-        let admitted = async {
-            // The semaphore is never closed.
-            if let Ok(credits) = self.credits.acquire_many(cost).await {
-                credits.forget();
-            }
-            if self.is_low_on_credits() {
-                self.needs_ping.notify_one();
-            }
-            self.session().await
-        };
-        let admitted = timeout(deadline.since(state.clock.now()), admitted);
-        let admitted = state.closed.run_until_cancelled(admitted).await.ok_or_else(BackendError::closed)?;
-        admitted.map_err(|_| self.not_admitted())
-    }
-
-    /// Returns why a call was not sent in time.
-    fn not_admitted(&self) -> BackendError {
-        let state = &self.state;
-        let is_outage = state.links.all_attempted() && state.links.pick(Link::Background).is_none();
-        if is_outage {
-            // Only the locks try to connect then, so they know the cause.
-            state.no_session(&state.links, Link::Background)
-        } else if self.links.all_attempted() {
-            state.no_session(&self.links, LINK)
-        } else {
-            let message = format!(
-                "the first connection to {} did not open in time; try again, or give the fence a longer timeout",
-                state.address()
-            );
-            BackendError::not_applied(BackendErrorKind::TimedOut, message)
+        // The semaphore is never closed.
+        if let Ok(credits) = self.credits.acquire_many(cost).await {
+            credits.forget();
         }
-    }
-
-    async fn session(&self) -> Arc<Session> {
-        self.links.wait_for(|| self.links.pick(LINK)).await
+        if self.is_low_on_credits() {
+            self.needs_ping.notify_one();
+        }
     }
 
     fn is_low_on_credits(&self) -> bool {
@@ -158,11 +145,11 @@ impl FenceConnection {
             if !self.is_low_on_credits() {
                 self.needs_ping.notified().await;
             }
-            let session = self.session().await;
+            let session = self.link.links.wait_for(|| self.link.pick()).await;
             let used = CREDITS.saturating_sub(self.credits.available_permits());
             let limit = Timeout { overdue_after: self.state.command_timeout(), grace: PING_GRACE };
             // If the connection ends instead, fred drops its queue.
-            let _ = self.links.send(&session, "PING", Vec::new(), limit).await;
+            let _ = self.link.links.send(&session, "PING", Vec::new(), limit).await;
             self.credits.add_permits(used);
         }
     }

@@ -114,27 +114,36 @@ impl NodeState {
         self.config.backoff.connect_delay(failures, &self.rng)
     }
 
+    /// Waits until the locks have a connection that can take requests.
+    pub(super) async fn until_usable(&self) {
+        self.links.wait_for(|| self.links.pick(Link::Background).map(drop)).await;
+    }
+
     /// Waits until a connection that the client can do without may be opened. During an outage only the background
     /// link tries, so that a server that comes back gives every client one connection before any gets its second.
     pub(super) async fn wait_for_turn(&self) {
         if self.links.pick(Link::Background).is_none() {
-            self.links.wait_for(|| self.links.pick(Link::Background).map(drop)).await;
+            self.until_usable().await;
             let spread = self.handshake_time.lock().saturating_sub(BUSY_HANDSHAKE) * 8;
             sleep(self.rng.below(spread.min(MAX_SPREAD))).await;
         }
     }
 
+    /// Returns how long one attempt to open a connection may take.
+    pub(super) fn attempt_limit(&self) -> Duration {
+        let slow = self.config.slow_connect_timeout;
+        slow.map_or(self.config.connect_timeout, |limit| limit.max(self.hung_attempt_after()))
+    }
+
     /// Makes one attempt to open a connection.
     pub(super) async fn open(&self, purpose: Purpose) -> Result<(Connection, Handshake)> {
-        let slow = self.config.slow_connect_timeout;
-        let limit = slow.map_or(self.config.connect_timeout, |limit| limit.max(self.hung_attempt_after()));
         let opened = Connection::open(
             &self.dialer,
             &self.endpoint,
             purpose,
             &self.connection_name,
             &self.errors,
-            limit,
+            self.attempt_limit(),
         );
         let started = Instant::now();
         let (connection, handshake) = Box::pin(opened).await?;
@@ -160,17 +169,18 @@ impl NodeState {
     /// Waits for a usable session. Nothing has been sent if this fails.
     pub(super) async fn session(&self, link: Link, limit: Duration) -> Result<Arc<Session>> {
         let links = &self.links;
-        let usable = links.wait_for(|| match (links.pick(link), links.failure()) {
-            (Some(session), _) => Some(Ok(session)),
-            // A lazy client reports a wrong password or an unsupported server here instead of in `connect`.
-            (None, Some(error)) if !error.is_temporary() && !links.was_connected() => Some(Err(error)),
-            (None, _) => None,
-        });
+        let usable = links.wait_for(|| links.pick(link).map(Ok).or_else(|| self.initial_refusal().map(Err)));
         match self.closed.run_until_cancelled(timeout(self.adapt(limit), usable)).await {
             None => Err(BackendError::closed()),
             Some(Ok(result)) => result,
             Some(Err(_)) => Err(self.no_session(links, link)),
         }
+    }
+
+    /// Returns the error that a lazy client reports in its calls instead of in `connect`, such as a wrong password or an
+    /// unsupported server.
+    pub(super) fn initial_refusal(&self) -> Option<BackendError> {
+        self.links.failure().filter(|error| !error.is_temporary() && !self.links.was_connected())
     }
 
     /// Returns why `link` of `links` has no usable session.

@@ -7,7 +7,7 @@
 //! New connections are often what makes a server slow. Every reason to open one therefore has its own backoff:
 //!
 //! - During an outage only the background link retries. The other connections follow once it is open, spread over up to
-//!   20 s if its handshake was slow.
+//!   20 s if its handshake was slow. A fence for which a call is waiting follows at once.
 //! - At most three attempts run in parallel. The next starts after 2 to 3 s if a connection has stalled, and otherwise
 //!   after 6 to 9 s. After a refused attempt, which suggests a restart, it starts after 10 to 15 s.
 //!
@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tokio_util::sync::DropGuard;
 use tracing::{debug, warn};
 
-use super::calls_in_flight::CallsInFlight;
+use super::fence_calls::FenceCalls;
 use super::hazards;
 use super::state::NodeState;
 use crate::backend::api::{BackendErrorKind, Result};
@@ -73,7 +73,7 @@ pub(super) async fn run(state: Arc<NodeState>, link: Link) {
 }
 
 /// Does the same for a connection for fenced commands, which is the background link of its own `links`.
-pub(super) async fn run_for_fence(state: &Arc<NodeState>, links: &Links, calls: &CallsInFlight) {
+pub(super) async fn run_for_fence(state: &Arc<NodeState>, links: &Links, calls: &FenceCalls) {
     Supervisor { state, links, link: Link::Background, role: Role::Fence(calls) }.run().await;
 }
 
@@ -89,7 +89,7 @@ enum Role<'a> {
     Locks,
     /// The connection carries these fenced calls. It follows the locks to another server process, and reconnects after
     /// them. It is closed before its replacement is used, so that a later write does not overtake those in flight.
-    Fence(&'a CallsInFlight),
+    Fence(&'a FenceCalls),
 }
 
 impl Supervisor<'_> {
@@ -258,7 +258,7 @@ impl Supervisor<'_> {
                 sleep_until(not_before.max(Instant::now() + head_start)).await;
                 if let Role::Fence(calls) = self.role {
                     // The replacement would cut off a large write that is only slow.
-                    calls.until_ended(&self.state.clock).await;
+                    calls.until_ended(session, &self.state.clock).await;
                 }
                 self.connect_with(self.state.hung_attempt_after()).await
             };
@@ -268,6 +268,10 @@ impl Supervisor<'_> {
                 replacement = replacement => return replacement,
             }
             let elapsed = self.state.clock.now().since(sent);
+            if !self.serves_locks() {
+                // A replacement that has failed during a stall says nothing about the attempt after the next close.
+                links.forget_failure();
+            }
             links.note_probe(self.link, session, elapsed);
             if elapsed > head_start {
                 // The abandoned replacements of all clients may cause the next stall, which must outlast this one
@@ -347,8 +351,14 @@ impl Supervisor<'_> {
 
     /// Delays a fence's reconnection until the locks have a connection, so that it adds nothing to an outage's attempts.
     async fn wait_for_locks(&self) {
-        if !self.serves_locks() && self.links.all_attempted() {
-            self.state.wait_for_turn().await;
+        if let Role::Fence(calls) = self.role
+            && self.links.all_attempted()
+        {
+            tokio::select! {
+                biased;
+                () = self.state.wait_for_turn() => {}
+                () = calls.until_one_waits() => self.state.until_usable().await,
+            }
         }
     }
 

@@ -53,7 +53,7 @@ impl Router {
         timeout: Duration,
         call: impl Fn(Arc<RedisNode>) -> F + 'a,
     ) -> impl Future<Output = Result<T>> + 'a {
-        route(&self.routes, keys, timeout, Migration::Wait, move |node, _| call(node))
+        route(&self.routes, keys.name().as_bytes(), timeout, Migration::Wait, move |node, _| call(node))
     }
 
     /// Returns the node that stores a lock, if it is known and open.
@@ -146,7 +146,8 @@ impl Backend for Router {
         let _report = ReportWrite(self, request.keys);
         let call =
             |node: Arc<RedisNode>, lookup| async move { node.claim_at(request, timeout, lookup).await };
-        route(&self.routes, request.keys, timeout.overdue_after, Migration::Follow, call).await
+        route(&self.routes, request.keys.name().as_bytes(), timeout.overdue_after, Migration::Follow, call)
+            .await
     }
 
     async fn renew(&self, batch: &[Renew], timeout: Timeout) -> Result<Vec<Result<Ownership>>> {
@@ -154,7 +155,8 @@ impl Backend for Router {
         let _reports: Vec<_> = batch.iter().map(|hold| ReportWrite(self, &hold.keys)).collect();
         let migration = if batch.len() == 1 { Migration::Follow } else { Migration::Report };
         let call = |node: Arc<RedisNode>, lookup| async move { node.renew_at(batch, timeout, lookup).await };
-        match route(&self.routes, &first.keys, timeout.overdue_after, migration, call).await {
+        match route(&self.routes, first.keys.name().as_bytes(), timeout.overdue_after, migration, call).await
+        {
             // The keys are not all in one place, so each hold is renewed on its own.
             Err(BackendError { redirect: Some(redirect), .. })
                 if batch.len() > 1
@@ -200,11 +202,12 @@ impl Backend for Router {
     }
 
     async fn describe(&self, request: Describe<'_>, timeout: Duration) -> Result<Inspection> {
-        let keys = match request.key {
-            Key::Lock(keys) => keys,
-            Key::Raw(key) => &Keys::in_slot(fred::util::redis_keyslot(key)),
+        let key = match request.key {
+            Key::Lock(keys) => keys.name().as_bytes(),
+            Key::Raw(key) => key,
         };
-        self.call(keys, timeout, |node| async move { node.describe(request, timeout).await }).await
+        let call = |node: Arc<RedisNode>, _| async move { node.describe(request, timeout).await };
+        route(&self.routes, key, timeout, Migration::Wait, call).await
     }
 
     async fn servers(&self) -> Result<Vec<(String, Position)>> {
@@ -357,7 +360,7 @@ impl ExtendedOps for Router {
         let _report = ReportWrite(self, request.keys);
         let call =
             |node: Arc<RedisNode>, lookup| async move { node.proclaim_at(request, timeout, lookup).await };
-        route(&self.routes, request.keys, timeout, Migration::Follow, call).await
+        route(&self.routes, request.keys.name().as_bytes(), timeout, Migration::Follow, call).await
     }
 
     async fn change(&self, request: Change<'_>, timeout: Duration) -> Result<Reply<ChangeReply>> {

@@ -11,26 +11,31 @@ use crate::backend::api::{BackendError, BackendErrorKind, Redirect, Result};
 use crate::backend::redis::codec::cluster;
 use crate::backend::redis::node::backend::RedisNode;
 use crate::backend::redis::node::fence::FencedReply;
-use crate::base::Keys;
+use crate::backend::redis::node::fence_link::BASE_TIMEOUT;
 
 impl Router {
     /// Sends a command to the primary of `key`. It is sent again only if it has certainly not run.
+    ///
+    /// A `timeout` covers the whole call. Without one, each step has the default timeout, as in a lock call.
     pub(crate) async fn send_fenced(
         &self,
         command: &'static str,
         key: &[u8],
         arguments: &[Bytes],
-        timeout: Duration,
+        timeout: Option<Duration>,
     ) -> Result<FencedReply> {
         let connector = &self.routes.connector;
-        let deadline = connector.now() + timeout;
+        let deadline = timeout.map(|timeout| connector.now() + timeout);
+        if deadline.is_none() {
+            self.routes.first_search(connector.config.discovery_timeout()).await;
+        }
         let call = |node: Arc<RedisNode>, _| async move {
             let fence = node.fence(|task| connector.spawn_on_same_link(task));
             let reply = fence.send(command, arguments.to_vec(), deadline).await?;
             self.redirection(&reply).map_or(Ok(reply), Err)
         };
-        let keys = Keys::in_slot(fred::util::redis_keyslot(key));
-        route(&self.routes, &keys, Limit::Deadline(deadline), Migration::Wait, call).await
+        let limit = deadline.map_or(Limit::PerStep(BASE_TIMEOUT), Limit::Deadline);
+        route(&self.routes, key, limit, Migration::Wait, call).await
     }
 
     /// Returns the error that makes the router follow a redirection. The caller gets every other reply unchanged.

@@ -66,10 +66,14 @@ pub(super) enum Map {
 
 impl Map {
     pub(super) fn owner(&self, keys: &Keys) -> Option<&Arc<Shard>> {
+        self.owner_of_key(keys.name().as_bytes())
+    }
+
+    fn owner_of_key(&self, key: &[u8]) -> Option<&Arc<Shard>> {
         match self {
             Self::Unknown(_) => None,
             Self::Single(shard) => Some(shard),
-            Self::Slots(owners) => owners[cluster::slot(keys)].as_ref(),
+            Self::Slots(owners) => owners[cluster::slot_of_key(key)].as_ref(),
         }
     }
 
@@ -128,28 +132,36 @@ impl Routes {
         }
     }
 
-    /// Returns the primary that stores a lock, and waits for at most `limit` if that is not known yet.
-    pub(super) async fn owner(&self, keys: &Keys, limit: Duration) -> Result<Arc<Shard>> {
-        if let Some(shard) = self.map.borrow().owner(keys) {
+    /// Waits for at most `limit` until a lazy client's first search for its primaries has ended.
+    pub(super) async fn first_search(&self, limit: Duration) {
+        let has_ended = |map: &Map| !matches!(map, Map::Unknown(None));
+        if !has_ended(&self.map.borrow()) {
+            Box::pin(self.closed.run_until_cancelled(timeout(limit, self.map.wait_for(has_ended)))).await;
+        }
+    }
+
+    /// Returns the primary that stores a key, and waits for at most `limit` if that is not known yet.
+    pub(super) async fn owner(&self, key: &[u8], limit: Duration) -> Result<Arc<Shard>> {
+        if let Some(shard) = self.map.borrow().owner_of_key(key) {
             return Ok(shard.clone());
         }
         self.connector.trouble.notify_one();
         let is_decided = |map: &Map| match map {
             Map::Unknown(error) => error.as_ref().is_some_and(|error| !error.is_temporary()),
-            map => map.owner(keys).is_some(),
+            map => map.owner_of_key(key).is_some(),
         };
         let decided = self.map.wait_for(is_decided);
         let waited = Box::pin(self.closed.run_until_cancelled(timeout(limit, decided))).await;
         waited.map(drop).ok_or_else(BackendError::closed)?;
         let map = self.map.borrow();
         let servers = self.endpoint.route.describe_seeds();
-        let message = match (&*map, map.owner(keys)) {
+        let message = match (&*map, map.owner_of_key(key)) {
             (_, Some(shard)) => return Ok(shard.clone()),
             (Map::Unknown(Some(error)), _) => return Err(error.clone()),
             (Map::Unknown(None), _) => format!("there is no connection to {servers} yet"),
             _ => format!(
                 "no primary of the cluster at {servers} serves slot {}; assign it",
-                cluster::slot(keys)
+                cluster::slot_of_key(key)
             ),
         };
         Err(BackendError::not_applied(BackendErrorKind::Unavailable, message))

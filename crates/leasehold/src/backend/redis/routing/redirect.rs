@@ -11,11 +11,11 @@ use std::time::Duration;
 use super::cluster;
 use super::map::{Routes, Shard};
 use crate::backend::api::{BackendError, BackendErrorKind, Redirect, Result};
-use crate::backend::redis::codec::cluster::slot;
+use crate::backend::redis::codec::cluster::slot_of_key;
 use crate::backend::redis::conn::Address;
 use crate::backend::redis::node::backend::RedisNode;
 use crate::backend::redis::node::extend::Lookup;
-use crate::base::{Keys, Moment};
+use crate::base::Moment;
 
 /// The first delay before a call is repeated during a migration. It doubles up to [`MAX_DELAY`].
 const FIRST_DELAY: Duration = Duration::from_millis(5);
@@ -46,10 +46,10 @@ impl From<Duration> for Limit {
     }
 }
 
-/// Runs `call` on the node that stores the lock.
+/// Runs `call` on the node that stores `key`.
 pub(super) async fn route<T, F: Future<Output = Result<T>>>(
     routes: &Arc<Routes>,
-    keys: &Keys,
+    key: &[u8],
     limit: impl Into<Limit>,
     migration: Migration,
     call: impl Fn(Arc<RedisNode>, Lookup) -> F,
@@ -63,8 +63,8 @@ pub(super) async fn route<T, F: Future<Output = Result<T>>>(
     loop {
         let shard = match (target.take(), limit) {
             (Some(target), _) => target,
-            (None, Limit::PerStep(limit)) => routes.owner(keys, limit).await?,
-            (None, Limit::Deadline(at)) => routes.owner(keys, at.since(routes.connector.now())).await?,
+            (None, Limit::PerStep(limit)) => routes.owner(key, limit).await?,
+            (None, Limit::Deadline(at)) => routes.owner(key, at.since(routes.connector.now())).await?,
         };
         let error = match call(routes.node(&shard)?, lookup).await {
             Ok(reply) => return Ok(reply),
@@ -82,7 +82,7 @@ pub(super) async fn route<T, F: Future<Output = Result<T>>>(
                 if is_redirect_to_itself && let Some(node) = shard.opened() {
                     node.note_demotion();
                 }
-                cluster::note_moved(routes, slot(keys), address.as_ref());
+                cluster::note_moved(routes, slot_of_key(key), address.as_ref());
                 Lookup::Normal
             }
             Some(redirect @ (Redirect::Ask(_) | Redirect::TryAgain))
@@ -111,7 +111,7 @@ pub(super) async fn route<T, F: Future<Output = Result<T>>>(
             } else {
                 format!(
                     "the cluster is still moving slot {}; try again later, or finish its migration",
-                    slot(keys)
+                    slot_of_key(key)
                 )
             };
             return Err(BackendError::not_applied(BackendErrorKind::Refusing, message));

@@ -35,7 +35,7 @@ impl Network {
         let (inbox, inbound) = mpsc::unbounded_channel();
         self.attempts += 1;
         self.sockets.insert(id, Socket { client, server, inbox: Some(inbox), is_half_open: false });
-        self.send(Lane::ToServer(id), Duration::ZERO, Packet::Connect(id));
+        self.send(Lane::ToServer(id), self.clients[client].handshake_delay, Packet::Connect(id));
         self.wake();
         (id, inbound)
     }
@@ -81,6 +81,18 @@ impl Network {
         hook: impl FnMut() -> Option<PushFault> + Send + 'static,
     ) {
         self.client(host).on_push = Some(Box::new(hook));
+    }
+
+    /// Makes a client's new connections take longer to open, without making a server busy.
+    pub(in crate::simulation) fn delay_handshakes(&mut self, host: Host, delay: Duration) {
+        self.client(host).handshake_delay = delay;
+    }
+
+    /// Resets all connections of a client.
+    pub(in crate::simulation) fn reset_all(&mut self, host: Host) {
+        for id in self.connections_of(host) {
+            self.reset(id);
+        }
     }
 
     /// Resets a connection. The replies in transit are lost, and so are the requests.

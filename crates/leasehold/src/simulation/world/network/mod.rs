@@ -18,6 +18,7 @@ use tokio::time::{Instant, timeout_at};
 use tracing::debug;
 
 use self::describe::{describe, describe_inbound};
+use super::executions::Executions;
 use super::interception::{PushFault, PushHook, RequestFault, RequestHook};
 use super::machine::{ADMIN, Machine};
 use super::occupancy::Occupancy;
@@ -71,6 +72,8 @@ struct Socket {
 #[derive(Default)]
 struct ClientHost {
     name: String,
+    /// How much longer than other packets the first one of a connection takes.
+    handshake_delay: Duration,
     on_request: Option<RequestHook>,
     on_push: Option<PushHook>,
 }
@@ -86,6 +89,7 @@ pub(in crate::simulation) struct Network {
     /// The number of connections that clients have begun to open.
     pub(in crate::simulation) attempts: usize,
     pub(in crate::simulation) occupancy: Occupancy,
+    pub(in crate::simulation) executions: Executions,
     clients: Vec<ClientHost>,
     sockets: BTreeMap<ClientId, Socket>,
     /// The packets in transit, each with its earliest arrival. No queue is empty.
@@ -107,6 +111,7 @@ impl Network {
             machines: Vec::new(),
             attempts: 0,
             occupancy: Occupancy::default(),
+            executions: Executions::default(),
             clients: Vec::new(),
             sockets: BTreeMap::new(),
             lanes: BTreeMap::new(),
@@ -235,9 +240,7 @@ impl Network {
                 self.lanes.retain(|lane, _| ![Lane::ToServer(id), Lane::ToClient(id)].contains(lane));
                 self.with_server(socket.server, |server| server.disconnect(id));
             }
-            Packet::Admin(index, command) => {
-                self.with_server(index, |server| server.request(ADMIN, command));
-            }
+            Packet::Admin(index, command) => _ = self.execute(index, ADMIN, command),
             Packet::Change(replica, change) => {
                 let offset = change.offset;
                 if self.with_server(replica, |server| server.apply(change)).is_some() {
@@ -269,7 +272,8 @@ impl Network {
                 self.send_alone(delay, Packet::Admin(index, command));
                 return self.reset(id);
             }
-            Some(RequestFault::Repeated(delay)) => {
+            // No client can keep a proxy from repeating a write.
+            Some(RequestFault::Repeated(delay)) if !Executions::is_counted(&command) => {
                 self.send_alone(delay, Packet::Admin(index, command.clone()));
             }
             Some(RequestFault::ScriptsFlushed) => self.admin(index, &["SCRIPT", "FLUSH"]),
@@ -286,16 +290,25 @@ impl Network {
         }
         let now = self.now();
         self.machines[index].spend_time_on(&command, now);
-        let is_known = self.with_server(index, |server| {
-            let is_known = server.clients().any(|open| open == id);
-            server.request(id, command);
-            is_known
-        });
+        let is_known = self.execute(index, id, command);
         if fault == Some(RequestFault::ReplyLost) {
             self.reset(id);
-        } else if is_known != Some(true) {
+        } else if !is_known {
             self.reply(id, Inbound::Closed);
         }
+    }
+
+    /// Gives a request to a server. Returns `false` if the server is down, or does not know the connection.
+    fn execute(&mut self, index: usize, id: ClientId, command: Vec<Bytes>) -> bool {
+        let result = self.with_server(index, |server| {
+            let is_known = server.clients().any(|open| open == id);
+            (is_known, Executions::run(server, id, command))
+        });
+        let Some((is_known, counted_write)) = result else { return false };
+        if let Some(write) = counted_write {
+            self.executions.record(write);
+        }
+        is_known
     }
 
     fn reply(&mut self, id: ClientId, inbound: Inbound) {

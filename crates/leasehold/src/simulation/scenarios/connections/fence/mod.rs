@@ -1,5 +1,7 @@
 //! The connections of `Client::redis_fence`.
 
+mod timeouts;
+
 use fred::error::{Error, ErrorKind as FredKind};
 use futures_util::FutureExt as _;
 use leasehold_fencing::{FenceError, FencedCommand, RedisClaim, RedisFence, Token};
@@ -133,7 +135,7 @@ fn a_silently_dropped_connection_is_replaced_without_disturbing_the_locks() {
 #[test]
 fn no_write_runs_twice_and_each_error_says_whether_it_may_have_run() {
     Fixture::run(Cluster, async |mut f| {
-        let claim = claim_of(&f.connect(f.builder()).await).await;
+        let claim = claim(&f.connect(f.builder()).await.redis_fence("a").unwrap().timeout(SECOND)).await;
         let mut rng = f.world.rng();
         f.world.network().on_request(f.process.host, move |name| {
             let faults = [
@@ -178,37 +180,6 @@ fn no_write_runs_twice_and_each_error_says_whether_it_may_have_run() {
 }
 
 #[test]
-fn one_deadline_covers_connecting_loading_the_script_and_redirections() {
-    Fixture::run(Cluster, async |f| {
-        let claim = claim_of(&f.connect(f.builder()).await).await;
-        let source = f.deployment.primaries()[SHARD];
-        let limit = SECOND + ms(2);
-
-        f.admin(source..source + 1, &["SCRIPT", "FLUSH"]);
-        sleep(MOMENT).await;
-        f.world.network().machines[source].request_delay = ms(600);
-        assert_error(within(limit, increment(&claim)).await, &FredKind::Timeout, &["may or may not"]);
-        sleep(SECOND * 5).await;
-
-        f.reset(&f.connections());
-        sleep(ms(10)).await;
-        assert_error(
-            within(limit, increment(&claim)).await,
-            &FredKind::IO,
-            &["no connection", "has not run"],
-        );
-        f.world.network().machines[source].request_delay = Duration::ZERO;
-        sleep(SECOND * 5).await;
-
-        let slot = fred::util::redis_keyslot(b"a");
-        f.deployment
-            .change_view(source, |view| drop(view.migrating.insert(slot, "redis-0a:6379".to_owned())));
-        let result = within(limit, call(&claim, set("new key"))).await;
-        assert_error(result, &FredKind::Cluster, &["still moving slot", "has not run"]);
-    });
-}
-
-#[test]
 fn a_delayed_write_does_not_run_after_one_on_the_next_connection() {
     Fixture::run(Standalone, async |f| {
         let claim = claim_of(&f.connect(f.builder()).await).await;
@@ -232,6 +203,92 @@ fn a_slow_write_is_not_cut_off_and_none_overtakes_it() {
     });
 }
 
+/// Twelve writes of 1 MB on a link of 250 kB/s.
+#[test]
+fn slow_writes_are_not_cut_off_while_the_server_keeps_replying() {
+    Fixture::run(Standalone, async |f| {
+        let fence = f.connect(f.builder()).await.redis_fence("a").unwrap();
+        let claim = claim(&fence.timeout(SECOND * 160)).await;
+        let mut busy_until = Instant::now();
+        f.world.network().on_request(f.process.host, move |name| {
+            name.starts_with(b"EVAL").then(|| {
+                busy_until = busy_until.max(Instant::now()) + SECOND * 4;
+                RequestFault::Delayed(busy_until - Instant::now())
+            })
+        });
+        // The first `PING` follows all of the smaller writes.
+        for size in [1_000_000, 1_000] {
+            for result in join_all((0..12).map(|_| call(&claim, set(vec![b'x'; size])))).await {
+                result.unwrap();
+            }
+        }
+    });
+}
+
+#[test]
+fn after_an_outage_only_a_fence_with_a_waiting_call_reconnects_at_once() {
+    const OPENING: Duration = ms(3_000);
+    Fixture::run(Standalone, async |mut f| {
+        let mut claims = Vec::new();
+        for _ in 0..10 {
+            let client = f.builder().without_push().connect_in(f.process.environment(false)).await.unwrap();
+            claims.push(claim_of(&client).await);
+        }
+        f.deployment.restart(0, MOMENT, true).await;
+        f.world.network().delay_handshakes(f.process.host, OPENING);
+        within(OPENING * 2 + MOMENT * 3, join_all(claims[..3].iter().map(write_eventually))).await;
+        let of_idle_fences = f.connections().len() - claims.len() - 3;
+        assert!(of_idle_fences <= 3, "{of_idle_fences} of 7 idle fences have begun to connect");
+        sleep(LEASE).await;
+        assert_eq!(f.connections().len(), claims.len() * 2);
+    });
+}
+
+/// A server closes an idle connection, and a load balancer may drop it silently.
+#[test]
+fn a_write_succeeds_if_the_connection_was_lost_while_its_runtime_was_blocked() {
+    for is_silent in [false, true] {
+        for own_timeout in [None, Some(SECOND * 5)] {
+            Fixture::run(Standalone, async |f| {
+                let client = f.connect(f.builder().command_timeout(LEASE)).await;
+                let mut fence = client.redis_fence("a").unwrap();
+                if let Some(timeout) = own_timeout {
+                    fence = fence.timeout(timeout);
+                }
+                let claim = claim(&fence).await;
+                let of_fence = f.connections()[2];
+                f.world.network().delay_handshakes(f.process.host, SECOND * 2);
+                let job = async {
+                    sleep(SECOND * 35).await;
+                    if is_silent {
+                        f.world.network().make_half_open(of_fence);
+                    } else {
+                        f.reset(&[of_fence]);
+                    }
+                    // The job calls the fence before any other task runs again.
+                    sleep(SECOND * 5 - ms(1)).await;
+                    increment(&claim).await
+                };
+                let ((), result) = join!(biased; f.process.pause_for(SECOND * 40), job);
+                assert_eq!(result.unwrap(), Some(1));
+            });
+        }
+    }
+}
+
+#[test]
+fn a_write_on_an_idle_connection_takes_one_round_trip() {
+    Fixture::run(Standalone, async |f| {
+        f.world.network().latency = 100..=100;
+        let fence = f.connect(f.builder()).await.redis_fence("a").unwrap();
+        let claim = claim(&fence).await;
+        for idle in [29, 30, 31, 32, 100] {
+            sleep(SECOND * idle).await;
+            within(ms(201), increment(&claim)).await.unwrap();
+        }
+    });
+}
+
 #[test]
 fn a_call_without_a_limit_does_not_keep_a_dead_connection_forever() {
     Fixture::run(Standalone, async |f| {
@@ -241,18 +298,6 @@ fn a_call_without_a_limit_does_not_keep_a_dead_connection_forever() {
         f.world.network().make_half_open(of_fence);
         assert_error(within(SECOND * 62, increment(&claim)).await, &FredKind::IO, &["may or may not"]);
         increment(&claim).await.unwrap();
-    });
-}
-
-#[test]
-fn a_first_call_that_cannot_connect_in_time_says_so() {
-    Fixture::run(Standalone, async |f| {
-        f.world.network().latency = 150..=150;
-        let fence = f.connect(f.builder()).await.redis_fence("a").unwrap();
-        let error = fence.claim(&Token::new("a", 7, [1; 16]).unwrap(), MARK).await.unwrap_err();
-        assert!(error.to_string().contains("the first connection"), "{error}");
-        sleep(SECOND).await;
-        claim(&fence).await;
     });
 }
 
