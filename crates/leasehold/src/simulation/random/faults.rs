@@ -90,7 +90,7 @@ impl Injector<'_> {
             };
             let connections = world.network().connections_of(process.host);
             let connection = self.rng.choice(connections.iter().copied());
-            match self.rng.u8(..12) {
+            match self.rng.u8(..13) {
                 0 => {
                     note("pause");
                     process.pause_for(duration).await;
@@ -136,6 +136,15 @@ impl Injector<'_> {
                 9 => {
                     note("blocked runtime");
                     process.block_runtime_for(duration).await;
+                }
+                10 => {
+                    note("all connections reset, and slow handshakes");
+                    world
+                        .network()
+                        .delay_handshakes(process.host, Duration::from_millis(self.rng.u64(..4_000)));
+                    world.network().reset_all(process.host);
+                    sleep(duration).await;
+                    world.network().delay_handshakes(process.host, fleet.members[index].link.handshake_delay);
                 }
                 _ => {
                     note("lost, delayed and repeated messages");

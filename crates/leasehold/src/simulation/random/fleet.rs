@@ -8,12 +8,12 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::plan::Plan;
+use super::plan::{Link, Plan};
 use super::workload::{Shared, Worker};
 use crate::simulation::history::History;
 use crate::simulation::ms;
 use crate::simulation::world::{Deployment, Layout, Process, World};
-use crate::{Ack, AnyClient, ClientBuilder, QuorumClient};
+use crate::{Ack, AnyClient, Client, ClientBuilder, QuorumClient};
 
 const PROCESSES: usize = 3;
 const WORKERS_PER_PROCESS: usize = 3;
@@ -27,6 +27,9 @@ const EXIT_DELAY: Duration = Duration::from_secs(1);
 pub(super) struct Member {
     pub(super) process: Process,
     pub(super) client: AnyClient,
+    /// `None` for a quorum, which has no fence.
+    pub(super) single: Option<Client>,
+    pub(super) link: Link,
     pub(super) polls: bool,
     tasks: Vec<JoinHandle<()>>,
     work_starts: Arc<Notify>,
@@ -36,7 +39,7 @@ pub(super) struct Fleet {
     pub(super) plan: Plan,
     pub(super) members: Vec<Member>,
     world: World,
-    shared: Arc<Shared>,
+    pub(super) shared: Arc<Shared>,
     builders: (ClientBuilder, ClientBuilder<QuorumClient>),
     /// The number of processes that have been started.
     started: usize,
@@ -75,6 +78,12 @@ impl Fleet {
             &format!("c{}", self.started),
             rng.choice([0.91, 1.0, 1.09]).unwrap(),
         );
+        let link = self.plan.link(&mut rng);
+        if link.is_slow() {
+            self.shared.history.note(Event::Note { text: format!("{} has {link:?}", process.name) });
+            self.world.network().distances.push((process.host, link.distance));
+            self.world.network().delay_handshakes(process.host, link.handshake_delay);
+        }
         let environment = process.environment(rng.bool());
         let polls = rng.u8(..8) == 0;
         let (client, single) = if let Layout::Quorum(_) = self.plan.layout {
@@ -86,10 +95,10 @@ impl Fleet {
             (AnyClient::from(client.clone()), Some(client))
         };
         let work_starts = Arc::default();
-        let worker = || Worker::new(&self.shared, &process, &client, single.as_ref(), &work_starts);
+        let worker = || Worker::new(&self.shared, &process, link, &client, single.as_ref(), &work_starts);
         let mut tasks: Vec<_> = (0..WORKERS_PER_PROCESS).map(|_| process.spawn(worker().run())).collect();
         tasks.push(process.spawn(worker().run_schedule()));
-        self.members.push(Member { process, client, polls, tasks, work_starts });
+        self.members.push(Member { process, client, single, link, polls, tasks, work_starts });
     }
 
     /// Kills a process, and starts another.

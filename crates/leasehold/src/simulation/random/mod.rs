@@ -1,6 +1,7 @@
 //! A random workload under random faults. The seed decides the deployment, the options, the calls and the faults.
 
 mod faults;
+mod fenced;
 mod fleet;
 mod plan;
 mod rush;
@@ -14,6 +15,7 @@ mod workload;
 use std::fmt;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use leasehold_testkit::Event;
 use tokio::time::{sleep, timeout};
 
@@ -88,7 +90,9 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
     }
 
     sleep((faults_ended + RECOVERY_TIME).saturating_sub(world.now())).await;
+    let fenced = &fleet.shared.fenced;
     for member in &fleet.members {
+        fenced.check_recovered(member).await;
         check_recovered(member).await;
     }
     for name in workload::LOCKS {
@@ -97,7 +101,9 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
         assert!(attempt.is_ok(), "{name} is blocked: {attempt:?}");
     }
     check_progress(world, &history, &fleet).await;
+    join_all(fleet.members.iter().map(|member| fenced.check_reconnection(member))).await;
     sleep(IDLE_TIME).await;
+    fenced.check_executions();
     history.check_leftovers(leftovers(world, &deployment));
     for member in &fleet.members {
         check_idle(world, &deployment, member);
@@ -127,9 +133,9 @@ async fn check_recovered(Member { client, process, .. }: &Member) {
 }
 
 /// While callers wait for a lock on a healthy deployment, holds keep starting, although most callers give up. Clients
-/// that poll take no part, because their hand-overs are slow by design.
+/// that poll or have a slow link take no part, because their hand-overs are slow by design.
 async fn check_progress(world: &World, history: &History, fleet: &Fleet) {
-    let members = fleet.members.iter().filter(|member| !member.polls);
+    let members = fleet.members.iter().filter(|member| !member.polls && !member.link.is_slow());
     let instances: Vec<_> =
         members.map(|member| (member.process.clone(), member.client.clone(), None)).collect();
     let round_trip = Duration::from_millis(fleet.plan.max_latency * 2);
@@ -153,8 +159,8 @@ async fn check_progress(world: &World, history: &History, fleet: &Fleet) {
     }
 }
 
-/// Only the records of slots and jobs, the order of numbered permits, and the start time of a quorum's server may
-/// outlast the idle time.
+/// Only the records of slots and jobs, the order of numbered permits, the start time of a quorum's server, fenced data
+/// and a mark without `keep_marks` may outlast the idle time.
 fn leftovers(world: &World, deployment: &Deployment) -> Vec<String> {
     let mut leftovers = Vec::new();
     for primary in deployment.primaries() {
@@ -165,7 +171,7 @@ fn leftovers(world: &World, deployment: &Deployment) -> Vec<String> {
                 && entry.expires_at().is_some();
             let is_order =
                 key == format!("{{{}}}:permits", workload::NUMBERS) && entry.expires_at().is_some();
-            if !is_job_record && !is_order && !key.ends_with(":born") {
+            if !is_job_record && !is_order && !key.ends_with(":born") && !fenced::is_permanent(&key) {
                 leftovers.push(key);
             }
         }
@@ -173,14 +179,21 @@ fn leftovers(world: &World, deployment: &Deployment) -> Vec<String> {
     leftovers
 }
 
-fn check_idle(world: &World, deployment: &Deployment, Member { process, .. }: &Member) {
+fn check_idle(world: &World, deployment: &Deployment, Member { process, single, .. }: &Member) {
     let primaries = deployment.primaries().len();
     let sentinels = deployment.sentinels().len();
+    // The fence has a connection and a task for each primary.
+    let fences = if single.is_some() { primaries } else { 0 };
     // Each primary has two command connections and one for acknowledgements, and each Sentinel has two.
-    let most_connections = primaries * 3 + sentinels * 2 + usize::from(deployment.layout == Layout::Cluster);
+    let most_connections =
+        primaries * 3 + fences + sentinels * 2 + usize::from(deployment.layout == Layout::Cluster);
     let connections = world.network().connections_of(process.host).len();
     assert!(connections <= most_connections, "{} has {connections} connections while idle", process.name);
     // The engine has five tasks, the router one, each primary nine, and each connection one.
     let tasks = process.task_count();
-    assert!(tasks <= 6 + primaries * 9 + connections, "{} has {tasks} tasks while idle", process.name);
+    assert!(
+        tasks <= 6 + primaries * 9 + fences + connections,
+        "{} has {tasks} tasks while idle",
+        process.name
+    );
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use leasehold_testkit::checkers::Rule;
 
+use crate::simulation::ms;
 use crate::simulation::world::Layout;
 
 /// Seeds that differ by a multiple of this have the same kind of deployment and the same severity.
@@ -31,6 +32,23 @@ pub(super) struct Plan {
     pub(super) max_latency: u64,
     /// The clients wait for the replica.
     pub(super) acknowledges: bool,
+    /// Some clients are distant from the servers, or slow to connect.
+    has_slow_links: bool,
+}
+
+/// How much slower than the plan's latency the network of one process is. This is no fault.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Link {
+    /// Added to each packet, in each direction.
+    pub(super) distance: Duration,
+    /// Added to the opening of each connection.
+    pub(super) handshake_delay: Duration,
+}
+
+impl Link {
+    pub(super) fn is_slow(self) -> bool {
+        self != Self::default()
+    }
 }
 
 impl Plan {
@@ -55,6 +73,21 @@ impl Plan {
             lease: Duration::from_secs(rng.choice([1, 2, 6, 30]).unwrap()),
             max_latency: rng.choice([1, 3, 15]).unwrap(),
             acknowledges: matches!(layout, Layout::Sentinel | Layout::Cluster) && rng.bool(),
+            has_slow_links: !matches!(layout, Layout::Quorum(_))
+                && (severity == Severity::None || rng.bool()),
+        }
+    }
+
+    /// Chooses the link of a new process.
+    pub(super) fn link(self, rng: &mut fastrand::Rng) -> Link {
+        // An acknowledged acquisition takes two round trips, and must leave half of the lease.
+        let is_lease_too_short = self.acknowledges && self.lease < Duration::from_secs(2);
+        match rng.u8(..4) {
+            0 if self.has_slow_links && !is_lease_too_short => {
+                Link { distance: ms(rng.u64(90..=125)), ..Link::default() }
+            }
+            1 if self.has_slow_links => Link { handshake_delay: ms(rng.u64(500..=3_000)), ..Link::default() },
+            _ => Link::default(),
         }
     }
 

@@ -11,7 +11,8 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use super::plan::{Plan, Severity};
+use super::fenced::FencedWrites;
+use super::plan::{Link, Plan, Severity};
 use super::rush::Rush;
 use super::slots::SlotLog;
 use super::stops::StopLog;
@@ -41,6 +42,7 @@ pub(super) struct Shared {
     pub(super) history: History,
     pub(super) stop: CancellationToken,
     pub(super) last_scheduled_run: Mutex<Duration>,
+    pub(super) fenced: FencedWrites,
     world: World,
     plan: Plan,
     slots: SlotLog,
@@ -55,6 +57,7 @@ impl Shared {
             history: history.clone(),
             stop: CancellationToken::new(),
             last_scheduled_run: Mutex::default(),
+            fenced: FencedWrites::new(world, plan),
             world: world.clone(),
             plan,
             slots: SlotLog::new(plan),
@@ -68,6 +71,7 @@ impl Shared {
 pub(super) struct Worker {
     shared: Arc<Shared>,
     process: Process,
+    link: Link,
     any: AnyClient,
     /// `None` for a quorum, which has only exclusive locks.
     client: Option<Client>,
@@ -82,6 +86,7 @@ impl Worker {
     pub(super) fn new(
         shared: &Arc<Shared>,
         process: &Process,
+        link: Link,
         any: &AnyClient,
         client: Option<&Client>,
         work_starts: &Arc<Notify>,
@@ -90,6 +95,7 @@ impl Worker {
         Self {
             shared: shared.clone(),
             process: process.clone(),
+            link,
             any: any.clone(),
             client: client.cloned(),
             work_starts: work_starts.clone(),
@@ -180,7 +186,13 @@ impl Worker {
     async fn work(&mut self, operation: &mut Operation, held: &Held) {
         operation.acquired(held);
         let longest = if self.rng.u8(..10) == 0 { 2_500 } else { 150 };
-        operation.work_for(self.millis_up_to(longest)).await;
+        let duration = self.millis_up_to(longest);
+        let write = async {
+            if let Some(client) = self.client.as_ref().filter(|_| LOCKS.contains(&held.lock())) {
+                self.shared.fenced.claim_and_write(client, &self.process, &held.token()).await;
+            }
+        };
+        tokio::join!(biased; operation.work_for(duration), write);
         self.shared.stops.check(held).await;
     }
 
@@ -235,7 +247,8 @@ impl Worker {
         caller.call(share, check).await
     }
 
-    /// The semaphore has permits for all callers, so only a fault or the unpolled call could make the last call fail.
+    /// The semaphore has permits for all callers, so only a fault, a slow link or the unpolled call could make the last
+    /// call fail.
     async fn call_beside_unpolled_call(&mut self, client: &Client) -> Option<()> {
         let semaphore = client.semaphore("spacious", 100).unwrap();
         drop(tolerate(semaphore.acquire().await)?);
@@ -245,7 +258,8 @@ impl Worker {
         }
         let result = semaphore.max_wait(ms(200)).acquire().await;
         let Err(error) = result else { return Some(()) };
-        let may_fail = self.shared.plan.severity != Severity::None || self.process.is_closing();
+        let may_fail =
+            self.shared.plan.severity != Severity::None || self.process.is_closing() || self.link.is_slow();
         // If the last call was paused itself, its lease can end before it asks the replicas to acknowledge the hold.
         let may_have_expired = self.was_paused.load(Relaxed) && error.kind() == ErrorKind::Unavailable;
         assert!(may_fail || may_have_expired, "{error:?}");
