@@ -15,10 +15,13 @@ type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 /// How long a lock stays held after its holder dies. The default is 30 s; this is shorter to keep the example quick.
 const LEASE: Duration = Duration::from_secs(3);
 
+/// How long a mark is kept after its last use. No holder may be paused for that long.
+const KEEP_MARKS: Duration = Duration::from_secs(7 * 24 * 3600);
+
 /// Creates the one client and the one fence of this process.
 pub(crate) async fn connect(url: &str) -> Result<(Client, RedisFence)> {
     let client = Client::builder(url).lease(LEASE).connect().await?;
-    let fence = client.redis_fence("lock:export")?;
+    let fence = client.redis_fence("lock:export")?.keep_marks(KEEP_MARKS);
     Ok((client, fence))
 }
 
@@ -26,6 +29,9 @@ pub(crate) async fn connect(url: &str) -> Result<(Client, RedisFence)> {
 ///
 /// Call it on several instances, so that one takes over if the holder dies. It is safe to call again after an error.
 /// A request to stop affects only the current holder, so a waiting instance continues the export.
+///
+/// A failover in the last second of the export can still lose pages, although the call succeeds. Another call restores
+/// them.
 ///
 /// The next holder renders an interrupted page again. Any output of `render` outside the fence, such as a file or an
 /// upload, must therefore be safe to repeat, even by a former holder that wakes up late.
