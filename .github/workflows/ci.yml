@@ -45,6 +45,8 @@ jobs:
           --skip backend::redis::tests::
           --skip only_other_nodes_can_report_that_a_working_primary_was_replaced
           --skip random_patterns_match_as_on_a_server
+      - if: runner.os == 'macOS'
+        run: cargo build --locked -p leasehold-cli
 
   lint:
     name: Clippy and rustfmt

@@ -8,8 +8,8 @@ use tracing::{debug, info, warn};
 
 use crate::args::{LockOptions, UNLIMITED};
 use crate::exit::Failure;
+use crate::platform::{Signals, next_fatal};
 use crate::settings::Settings;
-use crate::signals::{Signals, next_fatal};
 use crate::{connect, flock};
 
 pub(crate) const CONNECT_RETRY_DELAY: Duration = Duration::from_millis(250);

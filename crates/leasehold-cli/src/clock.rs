@@ -1,11 +1,12 @@
-//! The clock for all deadlines: `CLOCK_BOOTTIME`, which is monotonic and keeps counting during suspend. The
-//! library and the first field of `/proc/uptime` use the same clock.
+//! The clock for all deadlines, which is monotonic and keeps counting during suspend. The library uses the same clock.
 
 use std::ops::{Add, Sub};
 use std::time::Duration;
 
-use nix::time::{ClockId, clock_gettime};
+use nix::time::clock_gettime;
 use serde::{Deserialize, Serialize};
+
+use crate::platform;
 
 /// Microseconds since boot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -42,7 +43,7 @@ fn micros(duration: Duration) -> u64 {
 
 /// Returns the current time.
 pub(crate) fn now() -> BootTime {
-    // Every supported Linux version has this clock.
-    let elapsed = clock_gettime(ClockId::CLOCK_BOOTTIME).map_or(Duration::MAX, Duration::from);
+    // Every supported system has this clock.
+    let elapsed = clock_gettime(platform::CLOCK).map_or(Duration::MAX, Duration::from);
     BootTime(micros(elapsed))
 }

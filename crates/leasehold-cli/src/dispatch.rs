@@ -5,17 +5,15 @@ use std::process::ExitCode;
 use tracing::{Level, error};
 
 use crate::args::{Cli, Command};
-use crate::exit::ExitResult;
+use crate::exit::{ExitResult, Failure};
 use crate::runtime::runtime;
 use crate::settings::Settings;
-use crate::signals::BlockedSignals;
 use crate::{
-    args, doctor, evict, exit, fence, generate, hold, inspect, log, pause, redact, retry, run, signals,
+    args, doctor, evict, exit, fence, generate, hold, inspect, log, pause, platform, redact, retry, run,
 };
 
 pub(crate) fn main() -> ExitCode {
-    #[cfg(target_env = "gnu")]
-    crate::resolver::use_built_in_sources();
+    platform::init();
     let (cli, matches) = match args::parse() {
         Ok(parsed) => parsed,
         Err(error) => {
@@ -34,7 +32,7 @@ pub(crate) fn main() -> ExitCode {
     log::start(level, cli.log);
     match dispatch(&cli, &matches) {
         Ok(code) => {
-            signals::reraise_interrupt(code);
+            platform::reraise_interrupt(code);
             code.into()
         }
         Err(failure) => {
@@ -48,6 +46,7 @@ pub(crate) fn main() -> ExitCode {
 
 fn dispatch(cli: &Cli, matches: &clap::ArgMatches) -> ExitResult {
     match &cli.command {
+        Command::Run(_) | Command::Cron(_) if !platform::CAN_RUN_JOBS => return Err(Failure::needs_linux()),
         Command::Check(check) => return run::check(check),
         Command::Completions { shell } => return generate::completions(*shell),
         Command::Man { dir } => return generate::man(dir),
@@ -64,15 +63,15 @@ fn dispatch_with(settings: &Settings, command: &Command) -> ExitResult {
         Command::Cron(cron) => run::cron(settings, cron),
         // Block signals before any thread starts, so that all threads inherit the mask.
         Command::Wait(wait) => {
-            let blocked = BlockedSignals::block()?;
+            let blocked = platform::block_signals_for_waiting()?;
             runtime()?.block_on(inspect::wait(settings, wait, blocked))
         }
         Command::Acquire(acquire) => {
-            let blocked = BlockedSignals::block()?;
+            let blocked = platform::block_signals_for_waiting()?;
             runtime()?.block_on(hold::acquire(settings, acquire, blocked))
         }
         Command::Top(top) => {
-            let blocked = BlockedSignals::block()?;
+            let blocked = platform::block_signals_for_top()?;
             runtime()?.block_on(inspect::top(settings, top, blocked))
         }
         command => runtime()?.block_on(dispatch_async(settings, command)),

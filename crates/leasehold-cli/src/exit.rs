@@ -62,6 +62,10 @@ impl Failure {
         Self::new(USAGE, text)
     }
 
+    pub(crate) fn needs_linux() -> Self {
+        Self::usage("`run`, `cron` and `check` need Linux; on this system, use them in a container")
+    }
+
     pub(crate) fn cannot_start(error: impl fmt::Display) -> Self {
         Self::system("cannot start the job", error)
     }

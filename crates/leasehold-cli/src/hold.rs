@@ -13,8 +13,8 @@ use crate::acquire::{self, AcquireOutcome};
 use crate::args::{Acquire, Release, Renew};
 use crate::connect;
 use crate::exit::{self, ExitResult, Failure};
+use crate::platform::BlockedSignals;
 use crate::settings::Settings;
-use crate::signals::BlockedSignals;
 use crate::text::{describe_stop, print_line};
 
 pub(crate) async fn acquire(settings: &Settings, args: &Acquire, blocked: BlockedSignals) -> ExitResult {

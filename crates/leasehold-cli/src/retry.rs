@@ -8,13 +8,14 @@ use crate::exit::{self, ExitResult, Failure};
 use crate::name::unknown_job;
 use crate::settings::Settings;
 use crate::text::{command_for, shell_word};
-use crate::{connect, run};
+use crate::{connect, slot_name};
 
 pub(crate) async fn retry(settings: &Settings, Retry { name, slot }: &Retry) -> ExitResult {
     let client = connect::client(settings).await?;
     let lock = client.lock(name)?;
     let job = lock.job_status().await?;
-    let slot = slot.as_ref().map(|text| run::occurrence(text, job.as_ref()).unwrap_or_else(|| text.clone()));
+    let slot =
+        slot.as_ref().map(|text| slot_name::occurrence(text, job.as_ref()).unwrap_or_else(|| text.clone()));
     let slot = slot.as_deref().map(Slot::named).transpose()?;
     let Some(failure) = lock.retry_job(slot.as_ref()).await? else {
         let reason = match job.as_ref().map(JobStatus::running) {

@@ -94,6 +94,7 @@ fn no_crate_has_an_import_cycle() {
         "leasehold-testkit/src/lib.rs",
     ] {
         let mut graph = graph(root);
+        assert!(graph.len() > 10, "only {} modules of {root} were found", graph.len());
         // The one exception: a client creates its builder, and the builder creates the client.
         if let Some(targets) = graph.get_mut("client::builder") {
             targets.retain(|target| !is_within(target, "client"));

@@ -25,7 +25,7 @@ use self::server_info::{ServerInfo, sentinel_detection_time};
 use crate::args::Doctor;
 use crate::connect;
 use crate::exit::{self, ExitResult, Failure};
-use crate::settings::Settings;
+use crate::settings::{Location, Settings};
 use crate::text::{json, print_line};
 
 pub(crate) async fn doctor(settings: &Settings, doctor: &Doctor) -> ExitResult {
@@ -40,12 +40,8 @@ pub(crate) async fn doctor(settings: &Settings, doctor: &Doctor) -> ExitResult {
 
 /// Names the server and the configuration file in use.
 fn sources(settings: &Settings) -> [Finding; 2] {
-    let url = settings.url();
-    let database =
-        url.to_fred_node_config().ok().and_then(|config| config.database).filter(|number| *number != 0);
-    let database = database.map(|number| format!(", database {number}")).unwrap_or_default();
     let file = settings.config_path().map_or_else(|| "none".to_owned(), |path| path.display().to_string());
-    [Finding::ok("server", format!("{}{database}", url.address())), Finding::ok("config file", file)]
+    [Finding::ok("server", Location::of(settings.url()).to_string()), Finding::ok("config file", file)]
 }
 
 fn print(findings: &[Finding], as_json: bool) -> Result<(), Failure> {

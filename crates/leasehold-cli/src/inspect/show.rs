@@ -14,8 +14,8 @@ use super::row::{Row, State, plural};
 use super::success::Success;
 use crate::args::{Show, Wait};
 use crate::exit::{self, ExitResult, Failure};
+use crate::platform::{BlockedSignals, next_fatal};
 use crate::settings::Settings;
-use crate::signals::{BlockedSignals, next_fatal};
 use crate::text::{format_duration, json, print_line};
 use crate::{acquire, connect, flock, name};
 

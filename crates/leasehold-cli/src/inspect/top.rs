@@ -17,8 +17,8 @@ use super::poller::Poller;
 use crate::args::Top;
 use crate::exit::{self, ExitResult, Failure};
 use crate::log;
+use crate::platform::{BlockedSignals, Signals, next_fatal};
 use crate::settings::Settings;
-use crate::signals::{BlockedSignals, Signals, next_fatal};
 
 pub(crate) async fn top(settings: &Settings, top: &Top, blocked: BlockedSignals) -> ExitResult {
     if !io::stdout().is_terminal() || !io::stdin().is_terminal() {

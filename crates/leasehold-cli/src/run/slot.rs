@@ -8,13 +8,13 @@ use tracing::{debug, info, warn};
 
 use super::attempt::Attempt;
 use super::job::Plan;
-use super::slot_name;
 use crate::acquire::{self, AcquireOutcome, CONNECT_RETRY_DELAY};
 use crate::args::{Retries, Run, SlotOptions, UNLIMITED};
 use crate::exit::{self, Failure};
 use crate::log::SCHEDULE;
 use crate::settings::Settings;
 use crate::signals::{Signals, next_fatal};
+use crate::slot_name;
 use crate::text::{clean, command_for, format_duration, shell_word};
 
 /// A start this long after its occurrence was meant for another one. A clock change accounts for only one hour.

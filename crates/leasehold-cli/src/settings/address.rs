@@ -52,18 +52,29 @@ pub(super) fn has_password(url: &str) -> bool {
         })
 }
 
-/// Parses the URL. Errors never quote it, because it may contain a password.
-pub(super) fn parse(url: &str, tls: &Tls) -> Result<Address, Failure> {
-    let config_error = |message: String| Failure::new(exit::CONFIG, message);
+fn config_error(message: String) -> Failure {
+    Failure::new(exit::CONFIG, message)
+}
+
+/// As for `redis-cli`, a host name alone is enough. The library needs a scheme or a port.
+fn with_scheme(url: &str) -> String {
     let url = clean(url);
-    if url.is_empty() {
-        return Err(config_error("the URL is empty".to_owned()));
-    }
-    // As for `redis-cli`, a host name alone is enough. The library needs a scheme or a port.
     let scheme =
         if url.contains("://") || url.contains("unix:/") || url.starts_with('/') { "" } else { "redis://" };
-    let url = format!("{scheme}{url}");
-    let mut info = ConnectionInfo::from_url(&url).map_err(|error| config_error(error.to_string()))?;
+    format!("{scheme}{url}")
+}
+
+/// Parses the URL, and reads no file. Errors never quote it, because it may contain a password.
+pub(super) fn parse_url(url: &str) -> Result<ConnectionInfo, Failure> {
+    if clean(url).is_empty() {
+        return Err(config_error("the URL is empty".to_owned()));
+    }
+    ConnectionInfo::from_url(&with_scheme(url)).map_err(|error| config_error(error.to_string()))
+}
+
+/// Parses the URL, and reads its TLS files.
+pub(super) fn parse(url: &str, tls: &Tls) -> Result<Address, Failure> {
+    let mut info = parse_url(url)?;
     let mut authorities = None;
     let mut identity = None;
     if let Some(ca) = &tls.ca {
@@ -83,7 +94,7 @@ pub(super) fn parse(url: &str, tls: &Tls) -> Result<Address, Failure> {
     if config.tls.is_some() && tls.key.is_some() && tls.cert.is_none() {
         return Err(unpaired());
     }
-    Ok(Address { url, authorities, identity, info })
+    Ok(Address { url: with_scheme(url), authorities, identity, info })
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 mod address;
 mod file;
 mod input;
+mod location;
 mod password;
 
 use std::convert::Infallible;
@@ -20,6 +21,7 @@ use leasehold::{Ack, ClientBuilder, ConnectionInfo, Credentials, Topology};
 use self::address::Address;
 pub(crate) use self::file::File;
 use self::input::{FileOption, variable};
+pub(crate) use self::location::Location;
 use self::password::{Password, PasswordFile};
 use crate::args;
 use crate::exit::{self, Failure};
@@ -66,7 +68,7 @@ impl Settings {
         let url = match url {
             Some(url) => Some(url.to_owned()),
             None if input::is_empty("REDIS_URL") => return Err(empty_url("REDIS_URL")),
-            None => variable("REDIS_URL")?,
+            None => variable("REDIS_URL")?.inspect(|url| location::warn_if_replaced(&file, url)),
         };
         if url.is_some() {
             // The file's password must not be sent to a different server.

@@ -29,6 +29,7 @@ mod operator;
 mod output;
 mod pause;
 mod redisson;
+mod replaced_url;
 mod replicas;
 mod saved_files;
 mod secrets;

@@ -1,5 +1,7 @@
 //! The URL parser and TLS setup, for connections that this library does not open itself.
 
+use std::collections::BTreeSet;
+
 use crate::backend::{Endpoint, EndpointError};
 use crate::types::{Error, Topology};
 
@@ -168,6 +170,19 @@ impl ConnectionInfo {
     /// system has none.
     pub fn to_fred_node_config(&self) -> Result<fred::types::config::Config, Error> {
         self.0.config().map_err(invalid)
+    }
+
+    /// Returns the hosts or the socket, the Sentinel service and the database. Unlike a fred configuration, they need no
+    /// certificates. This is for the `leasehold` command, and is not a part of the stable API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn __location(&self) -> (BTreeSet<String>, Option<&str>, u8) {
+        let route = &self.0.route;
+        let hosts = match &route.seeds[..] {
+            [] => BTreeSet::from([self.address().to_owned()]),
+            seeds => seeds.iter().map(|seed| seed.to_string().to_ascii_lowercase()).collect(),
+        };
+        (hosts, route.service.as_deref(), self.0.database())
     }
 }
 

@@ -151,6 +151,10 @@ impl Endpoint {
         &self.address
     }
 
+    pub(crate) fn database(&self) -> u8 {
+        self.config.database.unwrap_or(0)
+    }
+
     pub(crate) fn uses_tls(&self) -> bool {
         #[cfg(any(feature = "tls-aws-lc", feature = "tls-ring"))]
         if self.tls.is_some() {

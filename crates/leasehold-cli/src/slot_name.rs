@@ -47,7 +47,7 @@ pub(crate) fn occurrence(text: &str, job: Option<&JobStatus>) -> Option<String> 
 }
 
 /// Returns how long the occurrence `name` must stay closed, if the week of a named slot ends before the next occurrence.
-pub(super) fn retention(name: &str, job: Option<&JobStatus>) -> Option<Duration> {
+pub(crate) fn retention(name: &str, job: Option<&JobStatus>) -> Option<Duration> {
     const DAY: Duration = Duration::from_secs(24 * 3600);
     let time = humantime::parse_rfc3339(name).ok()?;
     let job = job?;

@@ -1,0 +1,13 @@
+//! The code that differs between Linux and other Unix systems, such as macOS.
+//!
+//! `.ci/platforms` tests `portable` on Linux, by building with `--cfg leasehold_portable`.
+
+cfg_if::cfg_if! {
+    if #[cfg(all(target_os = "linux", not(leasehold_portable)))] {
+        mod linux;
+        pub(crate) use linux::*;
+    } else {
+        mod portable;
+        pub(crate) use portable::*;
+    }
+}
