@@ -109,13 +109,13 @@ fn apply_reply(
     if !job.is_withdrawal() {
         context.table().waitlist.on_own_release(keys, context.now());
     }
-    if let ReleaseKind::Departure { waiter: Some(waiter), .. } = &job.kind
+    if let ReleaseKind::Departure { waiter: Some(waiter), cause, .. } = &job.kind
         && matches!(reply.body, ReleaseReply::Released { .. })
     {
-        // The call was dropped just as it got a grant. If most calls are, even a short queue starts no holds.
+        // The call left just as it got a grant. If most calls do, even a short queue starts no holds.
         context.note_unserved(UnservedCall {
             spec: waiter,
-            unserved: Unserved::WastedGrant,
+            unserved: Unserved::WastedGrant(*cause),
             weight: Weight::One,
             started: sent,
         });

@@ -33,9 +33,19 @@ pub(crate) enum ReleaseKind {
         has_won: bool,
         /// The options of a call that was queued. If the release finds a grant, that grant was wasted.
         waiter: Option<Arc<Spec>>,
+        cause: LeaveCause,
     },
     /// Releases a hold. The server keeps the lock unavailable until `min_hold` after its acquisition.
     Hold { min_hold: Duration, end: HoldEnding },
+}
+
+/// Why an owner leaves without a hold.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LeaveCause {
+    /// The caller has dropped the call before its time limit.
+    Dropped,
+    /// The call has failed, has reached its limit, or continues as a new owner.
+    Other,
 }
 
 pub(crate) enum HoldEnding {
@@ -56,7 +66,11 @@ impl ReleaseJob {
 
     /// Releases a grant or a lease under which no work was done.
     pub(crate) fn for_unused_win(keys: &Keys, owner: OwnerId) -> Self {
-        Self::new(keys, owner, ReleaseKind::Departure { has_won: true, waiter: None })
+        Self::new(
+            keys,
+            owner,
+            ReleaseKind::Departure { has_won: true, waiter: None, cause: LeaveCause::Other },
+        )
     }
 
     /// Releases a hold that has ended.

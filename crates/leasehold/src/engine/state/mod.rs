@@ -22,7 +22,7 @@ pub(super) mod waitlist;
 mod warning_limit;
 mod watches;
 
-pub(super) use cleanup_queue::{CleanupQueue, HoldEnding, ReleaseJob, ReleaseKind};
+pub(super) use cleanup_queue::{CleanupQueue, HoldEnding, LeaveCause, ReleaseJob, ReleaseKind};
 pub(super) use crowd::{Crowd, Crowds, Message, Room, Unserved, UnservedCall, Weight};
 pub(super) use holders::HolderKey;
 pub(super) use lateness::Lateness;

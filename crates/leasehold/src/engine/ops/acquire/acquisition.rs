@@ -14,7 +14,9 @@ use crate::engine::ops::admission::CallAdmission;
 use crate::engine::ops::retry::may_retry;
 use crate::engine::ops::time_limit::TimeLimit;
 use crate::engine::state::waitlist::{FullLease, PendingAcquire, Purpose, RequestEnd, Stage, Win};
-use crate::engine::state::{Hold, HolderKey, Record, Spec, TRACKING_DELAY, Unserved, UnservedCall, Weight};
+use crate::engine::state::{
+    Hold, HolderKey, LeaveCause, Record, Spec, TRACKING_DELAY, Unserved, UnservedCall, Weight,
+};
 use crate::lease::{self, Schedule};
 use crate::types::{Busy, Error, ErrorKind, Phase};
 
@@ -146,7 +148,7 @@ impl<'a> Acquisition<'a> {
     }
 
     /// Removes the pending owner from the table, and queues its release if it needs one.
-    fn unregister(&mut self) -> Option<Box<PendingAcquire>> {
+    fn unregister(&mut self, cause: LeaveCause) -> Option<Box<PendingAcquire>> {
         if !std::mem::take(&mut self.registered) {
             return None;
         }
@@ -155,7 +157,7 @@ impl<'a> Acquisition<'a> {
         if self.is_delegate && !table.waitlist.get(self.owner.count)?.is_delegate() {
             return None;
         }
-        let (effects, pending) = table.waitlist.leave(self.owner)?;
+        let (effects, pending) = table.waitlist.leave(self.owner, cause)?;
         self.changed_server |= effects.release.is_some();
         waitlist::unlock_and_apply(self.context, table, effects);
         Some(pending)
@@ -163,7 +165,11 @@ impl<'a> Acquisition<'a> {
 
     /// Removes the owner from the table and cleans up after it now, instead of when this value is dropped.
     pub(crate) fn leave(&mut self) {
-        let Some(pending) = self.unregister() else { return };
+        self.leave_because(LeaveCause::Other);
+    }
+
+    fn leave_because(&mut self, cause: LeaveCause) {
+        let Some(pending) = self.unregister(cause) else { return };
         let Some(joined) = pending.joined() else { return };
         let unserved = self.limit.unserved(joined.queue_length());
         let own_waiters = self.context.table().waitlist.locks().count(&self.spec.keys);
@@ -212,7 +218,7 @@ impl<'a> Acquisition<'a> {
     /// If the old owner may hold the lock, the caller must back off or wait for the release before its next request.
     /// Otherwise that request could overtake the release and find the lock taken.
     pub(crate) fn restart(&mut self) -> Result<(), Error> {
-        let previous = self.unregister();
+        let previous = self.unregister(LeaveCause::Other);
         let former = std::mem::replace(&mut self.owner, self.context.new_owner());
         // A successor keeps the ticket and the latest holder and error. `previous` is `None` if the owner had already
         // left the table.
@@ -223,7 +229,7 @@ impl<'a> Acquisition<'a> {
     /// Like [`restart`](Self::restart), but the new owner joins the queue at its end.
     pub(super) fn restart_without_ticket(&mut self) -> Result<(), Error> {
         let successor = self.read(|pending| pending.successor(self.owner.count))?.without_ticket();
-        self.unregister();
+        self.unregister(LeaveCause::Other);
         self.owner = self.context.new_owner();
         self.register(successor)
     }
@@ -472,7 +478,8 @@ impl<'a> Acquisition<'a> {
 
 impl Drop for Acquisition<'_> {
     fn drop(&mut self) {
-        self.leave();
+        // A wait that returns has already left.
+        self.leave_because(if self.limit.has_passed() { LeaveCause::Other } else { LeaveCause::Dropped });
         if self.is_blocked && !self.is_delegate {
             metrics::waiters_changed(&self.spec.class, -1);
         }

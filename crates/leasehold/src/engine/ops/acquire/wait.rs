@@ -50,14 +50,18 @@ pub(crate) async fn wait(
     acquisition.limit_to(within);
     let mut progress = on_wait.map(Progress::new).map(Box::new);
     let warning = NestedWarning::start(context, &spec.keys);
-    if within.is_some() {
+    let result = if within.is_some() {
         // Boxed, to keep the future of a waiter without a limit small.
         let mut call = Box::pin(wait_within_limit(&mut acquisition, progress.as_deref_mut()));
-        return warning.during(call.as_mut()).await;
-    }
-    let acquired = warning.during(pin!(wait_for_hold(&mut acquisition, progress.as_deref_mut()))).await?;
-    // `acquired` is `None` only after a time limit, so the fallback is not expected here.
-    acquired.ok_or_else(|| acquisition.no_reply_error())
+        warning.during(call.as_mut()).await
+    } else {
+        let result = warning.during(pin!(wait_for_hold(&mut acquisition, progress.as_deref_mut()))).await;
+        // `acquired` is `None` only after a time limit, so the fallback is not expected here.
+        result.and_then(|acquired| acquired.ok_or_else(|| acquisition.no_reply_error()))
+    };
+    // Otherwise a call that has failed would count as dropped.
+    acquisition.leave();
+    result
 }
 
 /// Waits for the lock until the time limit. If no reply from about that time shows a holder, the call tries the lock

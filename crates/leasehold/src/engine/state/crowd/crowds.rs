@@ -96,7 +96,7 @@ impl Crowds {
             return;
         }
         let Some(times) = self.warnings.lock().count(now) else { return };
-        let message = if matches!(unserved, Unserved::Dropped { .. } | Unserved::WastedGrant) {
+        let message = if unserved.is_dropped() {
             "the lock is hot: most calls are dropped while they wait, as by a timeout, so they now wait in the client, \
              and clients take turns; set a `max_wait` that is shorter than that timeout"
         } else {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::load::Level;
 use crate::base::Moment;
+use crate::engine::state::cleanup_queue::LeaveCause;
 
 /// A queue with more waiters than this is long.
 const LONG_QUEUE: u64 = 64;
@@ -30,13 +31,17 @@ pub(crate) enum Unserved {
     TimedOut { queue_length: u64 },
     /// Its future was dropped.
     Dropped { queue_length: u64 },
-    /// Its future was dropped just as it got a grant.
-    WastedGrant,
+    /// It has left just as it got a grant.
+    WastedGrant(LeaveCause),
     /// The queue had reached `max_waiters`.
     Refused,
 }
 
 impl Unserved {
+    pub(super) fn is_dropped(self) -> bool {
+        matches!(self, Self::Dropped { .. } | Self::WastedGrant(LeaveCause::Dropped))
+    }
+
     /// Returns `true` if the call adds to the pressure.
     pub(super) fn is_costly(self, load: Level) -> bool {
         let long_queue = if load == Level::Overloaded { LONG_QUEUE_IF_OVERLOADED } else { LONG_QUEUE };
@@ -46,7 +51,7 @@ impl Unserved {
             // These count at any load. The plain queue would serve only calls that are about to be dropped, and no work
             // would finish.
             Self::Dropped { queue_length } => queue_length > long_queue,
-            Self::WastedGrant => true,
+            Self::WastedGrant(_) => true,
         }
     }
 }
@@ -75,7 +80,7 @@ impl Pressure {
     /// Returns `true` if the pressure has become high.
     pub(crate) fn note_unserved(&mut self, unserved: Unserved, now: Moment) -> bool {
         let (count, threshold) = match unserved {
-            Unserved::TimedOut { .. } | Unserved::Dropped { .. } | Unserved::WastedGrant => {
+            Unserved::TimedOut { .. } | Unserved::Dropped { .. } | Unserved::WastedGrant(_) => {
                 (&mut self.give_ups, GIVE_UPS)
             }
             Unserved::Refused => (&mut self.refusals, REFUSALS),

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::backend::api::{BackendError, BackendErrorKind, LastContact, Ticket};
 use crate::base::{Moment, OwnerId};
-use crate::engine::state::cleanup_queue::{ReleaseJob, ReleaseKind};
+use crate::engine::state::cleanup_queue::{LeaveCause, ReleaseJob, ReleaseKind};
 use crate::engine::state::crowd::{Crowd, Weight};
 use crate::engine::state::sighting::Sighting;
 use crate::engine::state::spec::Spec;
@@ -456,11 +456,15 @@ impl PendingAcquire {
     }
 
     /// Returns the release that must follow if the owner leaves now, unless it has left nothing on the server.
-    pub(super) fn cleanup(&self, owner: OwnerId) -> Option<ReleaseJob> {
+    pub(super) fn cleanup(&self, owner: OwnerId, cause: LeaveCause) -> Option<ReleaseJob> {
         let needs_release = self.in_flight.is_some() || self.residue != ServerResidue::None;
         needs_release.then(|| {
-            let waiter = (self.ticket.is_some() && self.crowd.is_none()).then(|| self.spec.clone());
-            let kind = ReleaseKind::Departure { has_won: self.win().is_some(), waiter };
+            // A crowd would not help a call that gives up its grant because the replicas are missing.
+            let is_unacknowledged = cause != LeaveCause::Dropped
+                && self.error().is_some_and(|error| error.kind == BackendErrorKind::Unacknowledged);
+            let may_waste_grant = self.ticket.is_some() && self.crowd.is_none() && !is_unacknowledged;
+            let waiter = may_waste_grant.then(|| self.spec.clone());
+            let kind = ReleaseKind::Departure { has_won: self.win().is_some(), waiter, cause };
             ReleaseJob { tombstone: self.needs_tombstone(), ..ReleaseJob::new(&self.spec.keys, owner, kind) }
         })
     }

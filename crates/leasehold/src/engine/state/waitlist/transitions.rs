@@ -19,7 +19,7 @@ use super::request::{Request, foreign_data_error, shows_lost_queue};
 use super::vacated::VacatedTickets;
 use crate::backend::api::{AcquireReply, BackendError, Grant, Mode, Reply, Ticket};
 use crate::base::{Keys, Kind, Moment, OwnerId, Rng};
-use crate::engine::state::cleanup_queue::{ReleaseJob, ReleaseKind};
+use crate::engine::state::cleanup_queue::{LeaveCause, ReleaseJob, ReleaseKind};
 use crate::engine::state::crowd::{Crowd, have_same_terms};
 use crate::engine::state::sighting::Sighting;
 use crate::engine::state::spawned::Lifecycle;
@@ -425,14 +425,20 @@ impl Waitlist {
     }
 
     /// Removes an owner, and releases whatever it may have left on the server. Also returns its last state.
-    pub(crate) fn leave(&mut self, owner: OwnerId) -> Option<(Effects, Box<PendingAcquire>)> {
+    pub(crate) fn leave(
+        &mut self,
+        owner: OwnerId,
+        cause: LeaveCause,
+    ) -> Option<(Effects, Box<PendingAcquire>)> {
         let pending = self.remove(owner.count)?;
-        Some((Effects { release: pending.cleanup(owner), ..Effects::default() }, pending))
+        Some((Effects { release: pending.cleanup(owner, cause), ..Effects::default() }, pending))
     }
 
     /// Makes an owner leave because the client is stopping. Its caller fails with `Closed`.
     pub(crate) fn cancel(&mut self, owner: OwnerId) -> Effects {
-        let Some((mut effects, pending)) = self.leave(owner) else { return Effects::default() };
+        let Some((mut effects, pending)) = self.leave(owner, LeaveCause::Other) else {
+            return Effects::default();
+        };
         effects.wakers.extend(pending.waker);
         effects
     }

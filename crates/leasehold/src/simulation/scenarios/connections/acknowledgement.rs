@@ -55,6 +55,22 @@ fn a_frozen_replica_prevents_every_new_hold() {
 }
 
 #[test]
+fn grants_that_the_replica_does_not_acknowledge_make_no_lock_hot() {
+    Fixture::run(Sentinel, async |f| {
+        let (_client, lock) = connect(&f, MOMENT).await;
+        let guard = hold(&f.rival().await).await;
+        let waiters = join_all((0..5).map(|_| f.queue(&lock))).await;
+        f.freeze(1..2, true);
+        release(guard).await;
+        sleep(SECOND * 10).await;
+        assert_eq!(Trace::current().count("the lock is hot"), 0);
+        f.freeze(1..2, false);
+        let served = waiters.into_iter().map(async |waiter| release(waiter.await.unwrap().unwrap()).await);
+        within(SECOND * 5, join_all(served)).await;
+    });
+}
+
+#[test]
 fn some_of_the_required_replicas_are_not_enough() {
     Fixture::run(Sentinel, async |f| {
         let lock = f.connect(f.builder().acknowledge(Ack::replicas(2))).await.lock("a").unwrap();

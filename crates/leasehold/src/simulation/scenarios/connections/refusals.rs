@@ -141,3 +141,25 @@ fn waits_for_a_late_release_when_another_server_is_out_of_memory() {
         release(ends_within(SECOND * 3, waiter).await.unwrap()).await;
     });
 }
+
+#[test]
+fn wasted_grants_make_a_lock_hot_but_only_dropped_calls_get_advice() {
+    for are_dropped in [false, true] {
+        Fixture::run(Standalone, async |f| {
+            let lock = f.lock(LONG).await.confirm_first();
+            let guard = hold(&f.rival().await).await;
+            let fault = if are_dropped { Fault::Ignore } else { Fault::Fail("NOPERM no claims") };
+            f.tap().plans.push(("claim", Box::new(std::iter::repeat(fault))));
+            // Each call ends while it claims its grant.
+            let calls = (2..5).map(|turn| timeout(MOMENT * turn, lock.acquire()));
+            let hand_over = async {
+                sleep(MOMENT).await;
+                release(guard).await;
+            };
+            join!(biased; join_all(calls), hand_over);
+            sleep(MOMENT).await;
+            let warnings = ["the lock is hot", "`max_wait`"].map(|text| Trace::current().count(text));
+            assert_eq!(warnings, [1, usize::from(are_dropped)]);
+        });
+    }
+}

@@ -3,6 +3,7 @@
 use super::*;
 use crate::backend::api::{AcquireReply, Grant, Reply, ServerTime, ShardStatus, Ticket};
 use crate::base::Rng;
+use crate::engine::state::LeaveCause;
 use crate::lease::GrantSource;
 use crate::types::{Busy, Remaining};
 
@@ -147,7 +148,7 @@ impl Client {
                 self.need_recheck_in(Duration::ZERO);
             }
             Event::Timer => return self.wakeup == Moment::NEVER || self.fire_timer(),
-            Event::Drop => self.apply(|waitlist, _| waitlist.leave(owner(1)).unwrap().0),
+            Event::Drop => self.apply(|waitlist, _| waitlist.leave(owner(1), LeaveCause::Dropped).unwrap().0),
         }
         true
     }
