@@ -25,7 +25,7 @@ pub mod topology;
 use std::time::Duration;
 
 use leasehold::memory::Store;
-use leasehold::{Busy, Client, ClientBuilder, Error, Guard, Lock};
+use leasehold::{Busy, Client, ClientBuilder, Error, ErrorKind, Guard, Lock};
 use leasehold_testkit::{Conn, Detour, Relay, Server, eventually};
 use tokio::runtime::{Builder, Runtime};
 
@@ -147,15 +147,15 @@ pub async fn acquire_free(lock: &Lock) -> Guard {
 }
 
 /// Makes a call with a short time limit. Such a call waits for a reply only about 500 ms past its limit, whatever the
-/// command timeout is, so it is repeated after a temporary error.
+/// command timeout is, so it is repeated after `TimedOut`.
 ///
 /// # Errors
 ///
-/// Returns the first permanent error, or the tenth temporary one.
+/// Returns any other error at once, and `TimedOut` after three attempts.
 pub async fn retry_if_late<T>(mut call: impl AsyncFnMut() -> Result<T, Error>) -> Result<T, Error> {
-    for _ in 1..10 {
+    for _ in 1..3 {
         match call().await {
-            Err(error) if error.is_temporary() => println!("repeating a call: {error}"),
+            Err(error) if error.kind() == ErrorKind::TimedOut => println!("repeating a call: {error}"),
             result => return result,
         }
     }

@@ -177,21 +177,25 @@ async fn holder_continues_after_a_waiting_claim_gives_up() {
     let fence = PgFence::new("orders");
     let old = token("orders/1", 7, 1);
     let first = fence.begin(&pool, &old).await.unwrap();
-    let impatient = {
-        let pool = pool.clone();
-        let limit = Duration::from_secs(1);
-        tokio::spawn(async move {
-            PgFence::new("orders").begin_within(&pool, &token("orders/1", 8, 2), limit).await
-        })
-    };
-    tokio::select! {
-        () = databases::wait_until_blocked(&pool) => {}
-        // On a busy machine, the test can miss the whole wait.
-        () = eventually("the claim gives up", TIMEOUT, async || impatient.is_finished()) => {}
+    // On a busy machine, the test can miss a short wait.
+    for limit in [1, 4, 16].map(Duration::from_secs) {
+        let impatient = {
+            let pool = pool.clone();
+            tokio::spawn(async move {
+                PgFence::new("orders").begin_within(&pool, &token("orders/1", 8, 2), limit).await
+            })
+        };
+        let has_waited = tokio::select! {
+            () = databases::wait_until_blocked(&pool) => true,
+            () = eventually("the claim gives up", TIMEOUT, async || impatient.is_finished()) => false,
+        };
+        fence.begin(&pool, &old).await.unwrap().commit().await.unwrap();
+        assert!(matches!(impatient.await.unwrap(), Err(FenceError::Store(_))));
+        if has_waited {
+            return first.commit().await.unwrap();
+        }
     }
-    fence.begin(&pool, &old).await.unwrap().commit().await.unwrap();
-    assert!(matches!(impatient.await.unwrap(), Err(FenceError::Store(_))));
-    first.commit().await.unwrap();
+    panic!("the claim never waited for the holder");
 }
 
 #[tokio::test]

@@ -22,7 +22,7 @@ use tokio::time::{sleep, timeout};
 use self::fleet::{Fleet, Member};
 pub(super) use self::plan::PLAN_CYCLE;
 use self::plan::{Plan, Severity};
-use super::contenders::{Contenders, GiveUp, HOLD_TIME, Primitive};
+use super::contenders::{self, Contenders, GiveUp, HOLD_TIME, Primitive};
 use super::history::History;
 use super::world::{Deployment, Layout, World};
 
@@ -95,7 +95,9 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
         fenced.check_recovered(member).await;
         check_recovered(member).await;
     }
-    for name in workload::LOCKS {
+    // This also drains the queue that `check_progress` uses. A failover can bring back waiters that had left it, and
+    // each of those can block a busy lock for one claim time.
+    for name in workload::LOCKS.into_iter().chain([contenders::NAME]) {
         let lock = fleet.members[0].client.lock(name).unwrap();
         let attempt = lock.max_wait(plan.progress_limit()).acquire().await;
         assert!(attempt.is_ok(), "{name} is blocked: {attempt:?}");

@@ -203,6 +203,23 @@ fn a_slow_write_is_not_cut_off_and_none_overtakes_it() {
     });
 }
 
+/// With this command timeout, the locks would not replace a connection that the write blocks before the lease ends.
+#[test]
+fn a_hold_survives_a_fenced_write_that_takes_longer_than_its_lease() {
+    Fixture::run(Standalone, async |f| {
+        let lease = SECOND * 3;
+        let builder = f.builder().lease(lease).command_timeout(lease * 2);
+        let client = builder.connect_in(f.process.environment(false)).await.unwrap();
+        let guard = hold(&client.lock("a").unwrap()).await;
+        let claim = claim(&client.redis_fence("a").unwrap().timeout(LEASE)).await;
+        inject(&f, RequestFault::Delayed(lease * 3));
+        let started = Instant::now();
+        let result = increment(&claim).await;
+        assert_eq!(guard.state(), HoldState::Safe);
+        assert!(result.is_ok() && started.elapsed() >= lease * 3, "{result:?}");
+    });
+}
+
 /// Twelve writes of 1 MB on a link of 250 kB/s.
 #[test]
 fn slow_writes_are_not_cut_off_while_the_server_keeps_replying() {
