@@ -42,6 +42,7 @@ async fn serve(
             tokio::time::sleep(Duration::from_secs(5)).await;
         }
     };
+    // A scheduler does not belong in this `select!`, which would drop its current run. See "Scheduled jobs" in the manual.
     tokio::select! {
         served = axum::serve(listener, app).with_graceful_shutdown(shutdown) => served?,
         () = lead => {}
