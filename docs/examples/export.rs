@@ -15,7 +15,8 @@ type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 /// How long a lock stays held after its holder dies. The default is 30 s; this is shorter to keep the example quick.
 const LEASE: Duration = Duration::from_secs(3);
 
-/// How long a mark is kept after its last use. No holder may be paused for that long.
+/// How long a mark is kept after its last use. It must be longer than any pause of a holder. The server needs
+/// `maxmemory-policy noeviction`, because the `volatile-*` policies evict keys that have an expiry.
 const KEEP_MARKS: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// Creates the one client and the one fence of this process.

@@ -178,6 +178,8 @@ impl RedisFence {
     /// `keep` must be longer than any holder can be paused, because an expired mark no longer rejects
     /// stale tokens. The maximum is a century.
     ///
+    /// The ACL must allow `PEXPIRE`. Otherwise calls fail, and on Redis 6 they fail after their command has run.
+    ///
     /// Give all clients of a mark the same setting. One without it, such as [`lua::CALL`](crate::lua::CALL), removes the
     /// expiry of each mark that it uses, if its ACL allows `PTTL` and `PERSIST`.
     ///

@@ -29,8 +29,8 @@ end
 
 -- A later renewal would undo a command that sets the mark's expiry.
 local function command_names_mark()
-  for index = 2, #KEYS do
-    if KEYS[index] == mark_key then
+  for index = COMMAND_START + 1, #ARGV do
+    if ARGV[index] == mark_key then
       return true
     end
   end
@@ -44,6 +44,8 @@ end
 
 -- The server checks its memory only before a script's first write, so that must be the command.
 local function run_command_and_keep_mark()
+  -- With `lua-replicate-commands no`, Redis 6 would refuse the renewal after a command such as HSCAN.
+  pcall(redis.replicate_commands)
   -- Since Redis 7, `pcall` turns an error reply into a string. `xpcall` leaves it unchanged.
   local succeeded, result = xpcall(run_command, function(failure) return failure end)
   if not succeeded then

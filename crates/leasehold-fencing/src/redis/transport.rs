@@ -13,7 +13,8 @@ use futures_util::future::BoxFuture;
 pub trait Transport: Send + Sync {
     /// Sends `command` to the server that has `key`, so that it runs at most once. `arguments` must include the key.
     ///
-    /// The call ends within `timeout`, or else has the client's default. An error reply keeps its kind and its leading text.
+    /// The call ends within `timeout`. `None` selects the client's default. An error reply keeps its kind and its
+    /// leading text.
     fn send<'a>(
         &'a self,
         command: &'static str,

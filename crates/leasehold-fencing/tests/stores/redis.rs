@@ -253,8 +253,10 @@ async fn renewing_the_mark_does_not_change_the_error_of_a_command() {
 async fn a_command_can_set_the_expiry_of_its_own_mark() {
     let server = Server::dedicated().await;
     let claim = stock_fence(&server).await.claim(&token("stock", 7, 1), "mark").await.unwrap();
-    claim.call(FencedCommand::new("EXPIRE").key("mark").arg("600")).await.unwrap();
-    assert!(server.admin().await.call(&["TTL", "mark"]).await.int() > 0);
+    for expire in [FencedCommand::new("EXPIRE").key("mark"), FencedCommand::new("EXPIRE").arg("mark")] {
+        claim.call(expire.arg("600")).await.unwrap();
+        assert!(server.admin().await.call(&["TTL", "mark"]).await.int() > 0);
+    }
 }
 
 #[tokio::test]

@@ -255,7 +255,8 @@ impl Client {
     /// after another 30 s without a reply. A call with a long timeout can therefore delay the recovery of the others.
     ///
     /// The client sends a `PING` every 30 s. If a blocked runtime has missed one, the next call first checks the
-    /// connection, and replaces it if the server has closed it. That check does not cover an idle limit below 31 s.
+    /// connection, and replaces it if the server has closed it. That check does not cover an idle limit, such as the
+    /// server's setting `timeout`, that is below 31 s.
     ///
     /// A failover can lose the latest writes. After `SENTINEL FAILOVER`, those include the writes until the Sentinels
     /// announce the new primary, which takes about a second.
@@ -268,9 +269,10 @@ impl Client {
     ///
     /// - the first attempt to connect to a server;
     /// - the first attempt to reconnect, while the locks are connected;
-    /// - the check of a connection whose runtime was blocked.
+    /// - the check of the connection after the runtime was blocked.
     ///
-    /// After a failed attempt, or while the connection does not reply, a call ends after one timeout.
+    /// After a failed attempt, or while the connection does not reply, a call ends after one timeout. With the default
+    /// settings, the first call to a server that hangs therefore fails after 11 s, and later calls after 1 s.
     ///
     /// A timeout that you set with [`RedisFence::timeout`] covers the whole call, including these waits.
     ///
