@@ -66,6 +66,8 @@ pub(crate) struct Context {
     pub(super) failed_releases: Mutex<WarningLimit>,
     /// Limits how often the client warns that a waiting call retries because the server is unavailable.
     pub(super) outage_retries: Mutex<WarningLimit>,
+    /// The same for a call that retries because too little of its lease was left.
+    pub(super) lease_retries: Mutex<WarningLimit>,
     /// Limits how often the client warns that a renewal has failed.
     pub(super) holds_at_risk: Mutex<BurstLimit>,
     /// The mutex does not poison. A panic during an update can affect one owner, but must not stop all others.
@@ -109,6 +111,7 @@ impl Context {
             abandoned_work: Mutex::default(),
             failed_releases: Mutex::default(),
             outage_retries: Mutex::default(),
+            lease_retries: Mutex::default(),
             holds_at_risk: Mutex::default(),
             table,
             next_owner: AtomicU64::new(1),

@@ -7,5 +7,6 @@ mod inherit;
 mod local_wait;
 pub(crate) mod pass;
 pub(crate) mod progress;
+mod retry_log;
 pub(crate) mod try_acquire;
 pub(crate) mod wait;

@@ -19,13 +19,12 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use tracing::{debug, warn};
-
 use super::acquisition::{Accepted, Acquired, Acquisition};
 use super::claim::accept_win;
 use super::inherit;
 use super::local_wait::{self, LocalWait};
 use super::progress::{OnWait, Progress};
+use super::retry_log::{log_failed_request, log_unusable_hold};
 use super::try_acquire::try_now;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::{Kind, LostReason};
@@ -130,6 +129,7 @@ async fn wait_for_hold(
             Accepted::Held(record) => return Ok(Some(Acquired::Held(record))),
             Accepted::Unconfirmed => acquisition.resume_waiting(),
             Accepted::Unusable => {
+                log_unusable_hold(acquisition, retry);
                 acquisition.restart()?;
                 // Without a pause, the next request could overtake the old owner's release.
                 Box::pin(context.back_off(retry)).await;
@@ -376,19 +376,10 @@ async fn back_off_or_fail(
     error: BackendError,
     retry: &mut u32,
 ) -> Result<(), Error> {
-    let lock = acquisition.spec.keys.name();
-    let owner = acquisition.owner;
     if !error.is_temporary() {
         return Err(acquisition.error(error));
     }
-    let context = acquisition.context;
-    // The number of calls that have begun to retry since the last warning, if another warning is due.
-    let calls = if *retry == 0 { context.outage_retries.lock().count(context.now()) } else { None };
-    if let Some(calls) = calls {
-        warn!(lock, %owner, calls, fault = %error, "the server is unavailable; retrying");
-    } else {
-        debug!(lock, %owner, fault = %error, retry, "the server is still unavailable");
-    }
+    log_failed_request(acquisition, &error, *retry);
     acquisition.limit.run(acquisition.context.back_off(*retry)).await;
     *retry += 1;
     acquisition.ensure_not_closed()

@@ -64,9 +64,20 @@ fn grants_that_the_replica_does_not_acknowledge_make_no_lock_hot() {
         release(guard).await;
         sleep(SECOND * 10).await;
         assert_eq!(Trace::current().count("the lock is hot"), 0);
+        assert!(Trace::current().count("0 of 1 replicas acknowledged") > 0, "no warning names the cause");
         f.freeze(1..2, false);
         let served = waiters.into_iter().map(async |waiter| release(waiter.await.unwrap().unwrap()).await);
         within(SECOND * 5, join_all(served)).await;
+    });
+}
+
+#[test]
+fn a_waiter_warns_if_its_lease_is_too_short_for_the_distance() {
+    Fixture::run(Sentinel, async |f| {
+        f.world.network().distances.push((f.process.host, ms(125)));
+        let (_client, lock) = connect(&f, SECOND).await;
+        assert_pending(LEASE, lock.renewed(SECOND).unwrap().acquire()).await;
+        assert_eq!(Trace::current().count("use a longer lease"), 1);
     });
 }
 
