@@ -6,29 +6,14 @@ use std::time::Duration;
 use fred::error::{Error, ErrorKind};
 use leasehold_fencing::{FenceError, FencedCommand, Token};
 use parking_lot::Mutex;
-use tokio::time::sleep;
 
-use super::fleet::Member;
 use super::plan::{Plan, Severity};
-use super::workload::LOCKS;
 use crate::Client;
-use crate::simulation::ms;
 use crate::simulation::world::{Executions, Process, World};
 
 /// The only lock whose mark never expires.
-const WITH_PERMANENT_MARK: &str = LOCKS[0];
+const WITH_PERMANENT_MARK: &str = "{a}1";
 const KEEP_MARKS: Duration = Duration::from_secs(120);
-
-/// Five round trips open a connection, and one closes its predecessor on the server.
-const OPENING_ROUND_TRIPS: u32 = 6;
-
-/// The longest backoff between a close and the first attempt to reconnect.
-const FIRST_BACKOFF: Duration = ms(40);
-
-const RETRY_DELAY: Duration = ms(10);
-
-/// The time in which a client opens the connections that it can do without.
-const SETTLING_TIME: Duration = Duration::from_secs(25);
 
 type Result<T> = std::result::Result<T, FenceError<Error>>;
 
@@ -40,7 +25,7 @@ pub(super) struct FencedWrites {
 }
 
 /// Returns a key in the cluster slot of `lock`.
-fn key(kind: &str, lock: &str) -> String {
+pub(super) fn key(kind: &str, lock: &str) -> String {
     if lock.contains('{') { format!("{kind}:{lock}") } else { format!("{kind}:{{{lock}}}") }
 }
 
@@ -64,7 +49,7 @@ impl FencedWrites {
     }
 
     /// Writes once with the claim, and `further` times under it. The fence has its default timeout.
-    async fn write(&self, client: &Client, token: &Token, further: usize) -> Result<()> {
+    pub(super) async fn write(&self, client: &Client, token: &Token, further: usize) -> Result<()> {
         let lock = token.resource();
         let fence = client.redis_fence(lock).unwrap();
         let fence = if lock == WITH_PERMANENT_MARK { fence } else { fence.keep_marks(KEEP_MARKS) };
@@ -101,47 +86,5 @@ impl FencedWrites {
             let runs = self.world.network().executions.of(&id.to_string());
             assert!(allowed.contains(&runs), "fenced write {id} has run {runs} times instead of {allowed:?}");
         }
-    }
-
-    /// A write succeeds at the first attempt, in the slot of each lock that the workers have written under.
-    pub(super) async fn check_recovered(&self, Member { single, process, .. }: &Member) {
-        let Some(client) = single else { return };
-        for lock in LOCKS {
-            let token = Token::new(key(&process.name, lock), 1, [1; 16]).unwrap();
-            let result = self.write(client, &token, 0).await;
-            assert!(result.is_ok(), "the fence of {} has not recovered: {result:?}", process.name);
-        }
-    }
-
-    /// After all connections have closed, fenced calls work at most one opening of a connection later than lock calls.
-    pub(super) async fn check_reconnection(&self, Member { single, process, link, .. }: &Member) {
-        let Some(client) = single else { return };
-        let lock = client.lock(&process.name).unwrap();
-        let token = Token::new(lock.name(), 1, [1; 16]).unwrap();
-        let round_trip = (ms(self.plan.max_latency) + link.distance) * 2;
-        for handshake_delay in [ms(3_000), ms(self.world.rng().u64(..3_000)), link.handshake_delay] {
-            self.write(client, &token, 0).await.unwrap();
-            self.world.network().delay_handshakes(process.host, handshake_delay);
-            self.world.network().reset_all(process.host);
-            let (of_locks, of_fence) = tokio::join!(
-                biased;
-                self.first_success(async || lock.inspect().await.is_ok()),
-                self.first_success(async || self.write(client, &token, 0).await.is_ok()),
-            );
-            let opening = FIRST_BACKOFF + handshake_delay + round_trip * OPENING_ROUND_TRIPS;
-            assert!(
-                of_fence <= of_locks + opening + round_trip + RETRY_DELAY,
-                "the locks of {} worked at {of_locks:?} and its fence at {of_fence:?}, but connecting takes {opening:?}",
-                process.name
-            );
-            sleep(SETTLING_TIME).await;
-        }
-    }
-
-    async fn first_success(&self, attempt: impl AsyncFn() -> bool) -> Duration {
-        while !attempt().await {
-            sleep(RETRY_DELAY).await;
-        }
-        self.world.now()
     }
 }

@@ -1,6 +1,7 @@
 //! A random workload under random faults. The seed decides the deployment, the options, the calls and the faults.
 
 mod faults;
+mod fence_recovery;
 mod fenced;
 mod fleet;
 mod plan;
@@ -90,9 +91,8 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
     }
 
     sleep((faults_ended + RECOVERY_TIME).saturating_sub(world.now())).await;
-    let fenced = &fleet.shared.fenced;
     for member in &fleet.members {
-        fenced.check_recovered(member).await;
+        fence_recovery::check_recovered(&fleet, member).await;
         check_recovered(member).await;
     }
     // This also drains the queue that `check_progress` uses. A failover can bring back waiters that had left it, and
@@ -100,12 +100,14 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
     for name in workload::LOCKS.into_iter().chain([contenders::NAME]) {
         let lock = fleet.members[0].client.lock(name).unwrap();
         let attempt = lock.max_wait(plan.progress_limit()).acquire().await;
-        assert!(attempt.is_ok(), "{name} is blocked: {attempt:?}");
+        let guard = attempt.unwrap_or_else(|error| panic!("{name} is blocked: {error:?}"));
+        let _ = guard.release().await.unwrap();
     }
     check_progress(world, &history, &fleet).await;
-    join_all(fleet.members.iter().map(|member| fenced.check_reconnection(member))).await;
+    join_all(fleet.members.iter().map(|member| fence_recovery::check_reconnection(world, &fleet, member)))
+        .await;
     sleep(IDLE_TIME).await;
-    fenced.check_executions();
+    fleet.shared.fenced.check_executions();
     history.check_leftovers(leftovers(world, &deployment));
     for member in &fleet.members {
         check_idle(world, &deployment, member);

@@ -80,8 +80,8 @@ impl Plan {
 
     /// Chooses the link of a new process.
     pub(super) fn link(self, rng: &mut fastrand::Rng) -> Link {
-        // An acknowledged acquisition takes two round trips, and must leave half of the lease.
-        let is_lease_too_short = self.acknowledges && self.lease < Duration::from_secs(2);
+        // An acknowledged acquisition needs a lease of about nine round trips.
+        let is_lease_too_short = self.acknowledges && self.lease <= Duration::from_secs(2);
         match rng.u8(..4) {
             0 if self.has_slow_links && !is_lease_too_short => {
                 Link { distance: ms(rng.u64(90..=125)), ..Link::default() }

@@ -283,7 +283,7 @@ fn a_write_succeeds_if_the_connection_was_lost_while_its_runtime_was_blocked() {
                         f.reset(&[of_fence]);
                     }
                     // The job calls the fence before any other task runs again.
-                    sleep(SECOND * 5 - ms(1)).await;
+                    sleep(ms(4_999)).await;
                     increment(&claim).await
                 };
                 let ((), result) = join!(biased; f.process.pause_for(SECOND * 40), job);
