@@ -60,7 +60,7 @@ pub(super) fn warn_if_replaced(file: &File, redis_url: &str) {
     tracing::warn!(
         target: log::INTERACTIVE,
         "REDIS_URL ({used}) replaces the server in {} ({replaced}{hidden_difference}); unset REDIS_URL to use the file, \
-         or set LEASEHOLD_URL to keep the other server",
+         or set LEASEHOLD_URL to keep using {used}",
         path.display()
     );
 }

@@ -29,7 +29,7 @@ async fn the_warning_names_both_servers_and_changes_no_result() {
         assert_eq!((output.code, &output.out), (without_file.code, &without_file.out));
         let expected = format!(
             "REDIS_URL ({address}) {WARNING} {} ({address}, database 1); unset REDIS_URL to use the file, or set \
-             LEASEHOLD_URL to keep the other server",
+             LEASEHOLD_URL to keep using {address}",
             file.display()
         );
         assert_eq!(output.err.matches(&expected).count(), 1, "{output:?}");
