@@ -66,7 +66,8 @@ fn grants_that_the_replica_does_not_acknowledge_make_no_lock_hot() {
         assert_eq!(Trace::current().count("the lock is hot"), 0);
         assert!(Trace::current().count("0 of 1 replicas acknowledged") > 0, "no warning names the cause");
         f.freeze(1..2, false);
-        let served = waiters.into_iter().map(async |waiter| release(waiter.await.unwrap().unwrap()).await);
+        let served =
+            waiters.into_iter().map(|waiter| async { release(waiter.await.unwrap().unwrap()).await });
         within(SECOND * 5, join_all(served)).await;
     });
 }
