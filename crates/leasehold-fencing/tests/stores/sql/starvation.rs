@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use leasehold_fencing::{Dialect, FenceError, Isolation, PgFence, PgRowFence, SqlFence};
 use leasehold_testkit::eventually;
@@ -182,7 +182,11 @@ async fn holder_continues_after_a_waiting_claim_gives_up() {
         let impatient = {
             let pool = pool.clone();
             tokio::spawn(async move {
-                PgFence::new("orders").begin_within(&pool, &token("orders/1", 8, 2), limit).await
+                let started = Instant::now();
+                let result =
+                    PgFence::new("orders").begin_within(&pool, &token("orders/1", 8, 2), limit).await;
+                assert!(started.elapsed() >= limit, "the claim gave up early: {result:?}");
+                result
             })
         };
         let has_waited = tokio::select! {

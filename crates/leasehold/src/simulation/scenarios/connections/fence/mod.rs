@@ -203,15 +203,16 @@ fn a_slow_write_is_not_cut_off_and_none_overtakes_it() {
     });
 }
 
-/// With this command timeout, the locks would not replace a connection that the write blocks before the lease ends.
 #[test]
 fn a_hold_survives_a_fenced_write_that_takes_longer_than_its_lease() {
     Fixture::run(Standalone, async |f| {
         let lease = SECOND * 3;
-        let builder = f.builder().lease(lease).command_timeout(lease * 2);
+        let builder = f.builder().lease(lease);
         let client = builder.connect_in(f.process.environment(false)).await.unwrap();
         let guard = hold(&client.lock("a").unwrap()).await;
         let claim = claim(&client.redis_fence("a").unwrap().timeout(LEASE)).await;
+        // The locks could otherwise replace a connection that the write blocks.
+        f.world.network().delay_handshakes(f.process.host, lease);
         inject(&f, RequestFault::Delayed(lease * 3));
         let started = Instant::now();
         let result = increment(&claim).await;
