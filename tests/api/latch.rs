@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use leasehold_testkit::{Server, eventually, stats};
+use leasehold_testkit::{Direction, Relay, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, client_builder, client_with_push, own_process, retry_if_late};
+use leasehold_tests::{builder_via, client, client_with_push, own_process, redis_only, retry_if_late};
 use tokio::task::JoinSet;
 
 use crate::support::TIMEOUT;
@@ -173,10 +173,13 @@ async fn concurrent_count_downs_each_count_once() {
 /// waiters.
 #[tokio::test]
 async fn one_poll_releases_all_latch_waiters() {
+    redis_only!("delays the polls");
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let one = client(&server).await;
-    let polling = client_builder(&server).without_push().connect().await.unwrap();
+    let relay = Relay::to(&server);
+    let polling =
+        builder_via(&relay, &server).command_timeout(TIMEOUT).without_push().connect().await.unwrap();
     let ready = one.latch("ready").unwrap();
     assert!(ready.try_close(1).await.unwrap().is_ok());
     let mut waiting = JoinSet::new();
@@ -187,10 +190,14 @@ async fn one_poll_releases_all_latch_waiters() {
     let queue = format!("{{{}}}:queue", ready.name());
     eventually("all waiters are queued", TIMEOUT, async || admin.call(&["ZCARD", &queue]).await.int() == 100)
         .await;
+    // A script releases 64 waiters. After a poll between two such scripts, the other waiters would each recheck.
+    relay.pause(Direction::Both);
     let before = stats(&mut admin).await;
     assert_eq!(ready.count_down().await.unwrap(), 0);
     // Closing the latch again before the next poll must not hide that it opened.
     assert!(ready.try_close(1).await.unwrap().is_ok());
+    eventually("the queue is empty", TIMEOUT, async || admin.call(&["ZCARD", &queue]).await.int() == 0).await;
+    relay.resume();
     tokio::time::timeout(TIMEOUT, waiting.join_all()).await.expect("all waiters are released");
     let calls = (stats(&mut admin).await - before).scripts();
     // The two calls above, the follow-up for the waiters after the first 64, and one or two polls.

@@ -7,7 +7,7 @@ use leasehold_testkit::{Server, Stats, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
 use leasehold_tests::topology::{is_cluster, until_quiet};
-use leasehold_tests::{Limited, client_builder, redis_only, retry_if_late, until_push_works};
+use leasehold_tests::{Limited, client_builder, own_process, redis_only, retry_if_late, until_push_works};
 use tokio::time::Instant;
 
 use crate::all_kinds::support::{Fixture, for_each_kind};
@@ -15,6 +15,8 @@ use crate::support::{TIMEOUT, idle_client, within};
 
 #[tokio::test]
 async fn timed_out_wait_leaves_the_queue() {
+    // The neighbouring tests connect dozens of clients, which can delay a reply beyond the grace period.
+    own_process!();
     for_each_kind(|mut fixture: Fixture| async move {
         let conflicting = fixture.rival().acquire_free().await;
         let start = Instant::now();
