@@ -31,6 +31,9 @@ SKIPPED = [
 ]
 
 EXAMPLE = r"cargo run [^`\n]*--example [a-z_]+"
+# The examples select other features than the tests, so cargo builds these dependencies again. Optimizing them would
+# take about half of the time.
+UNOPTIMIZED = [f"--config profile.dev.package.{name}.opt-level=0" for name in ["fred", "redis-protocol", "tokio"]]
 JOB = r"(?<![\w.])\./[\w.-]+"
 
 # Gives each subcommand the situation that the page describes, and ends those that run until they are interrupted.
@@ -113,7 +116,7 @@ def main() -> None:
             run_block(lines, leasehold, Path(directory))
     for command in examples:
         print("$", command, flush=True)
-        run(command, ROOT, {"CARGO_TERM_QUIET": "true"})
+        run(" ".join([command, *UNOPTIMIZED]), ROOT, {"CARGO_TERM_QUIET": "true"})
 
 
 if __name__ == "__main__":
