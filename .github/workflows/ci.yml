@@ -20,8 +20,13 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install stable --profile minimal && rustup default stable
-      # The command from the README. The tests download a server.
-      - run: cargo test --workspace
+      - run: sudo apt-get update && sudo apt-get install --yes postgresql
+      # The command from the README. The tests download a server. Naming the shell turns on `pipefail`.
+      - run: cargo test --workspace 2>&1 | tee "$RUNNER_TEMP/tests.log"
+        shell: bash
+      - name: Check that the tests of PostgreSQL ran
+        run: |
+          if grep 'SKIPPED: PostgreSQL' "$RUNNER_TEMP/tests.log"; then exit 1; fi
 
   library:
     name: Library on ${{ matrix.os }}

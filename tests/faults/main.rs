@@ -7,7 +7,6 @@ mod process;
 mod quorum_refusals;
 mod server;
 mod soak;
-mod support;
 
 use std::time::Duration;
 

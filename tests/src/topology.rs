@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold_testkit::{Admin, Server, TestTopology, eventually, print_notice, stats};
+use leasehold_testkit::{Admin, Server, TestTopology, eventually, skip_optional, stats};
 
 /// The topologies in which a script can use only one hash tag, and a grant is always claimed before it is used.
 pub const SHARDED: &[TestTopology] = &[TestTopology::Cluster, TestTopology::Proxy];
@@ -37,8 +37,7 @@ pub fn is_sharded() -> bool {
 pub fn skip_on(topologies: &[TestTopology], reason: &str) -> bool {
     let topology = TestTopology::selected();
     if topologies.contains(&topology) {
-        let thread = std::thread::current();
-        print_notice(&format!("SKIPPED on {topology:?}: {}: {reason}", thread.name().unwrap_or("a test")));
+        skip_optional(&format!("on {topology:?}, {reason}"));
     }
     topologies.contains(&topology)
 }

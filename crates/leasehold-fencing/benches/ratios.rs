@@ -12,11 +12,6 @@ use std::time::{Duration, Instant};
 
 use leasehold_fencing::{Gate, Token};
 
-#[cfg(feature = "postgres")]
-#[path = "../tests/stores/support/mod.rs"]
-#[allow(dead_code)]
-mod support;
-
 fn main() {
     #[cfg(feature = "postgres")]
     if sql::is_child() {
@@ -84,7 +79,7 @@ mod sql {
     use sqlx::postgres::PgPoolOptions;
     use sqlx::{AssertSqlSafe, PgPool, query, query_scalar};
 
-    use super::{median, report, support};
+    use super::{median, report};
 
     const READ: &str = "SELECT quantity FROM stock WHERE id = $1";
     const WRITE: &str = "UPDATE stock SET quantity = $1 WHERE id = $2";
@@ -119,7 +114,7 @@ mod sql {
     }
 
     async fn measure_postgres() {
-        let Some(server) = support::server::POSTGRES.get() else { return };
+        let Some(server) = leasehold_testdb::server::POSTGRES.get() else { return };
         println!(" PostgreSQL:");
         let pool = PgPoolOptions::new().max_connections(4).connect(&server.url).await.expect("a pool");
         PgFence::new("").migrate(&pool).await.expect("migrated");
@@ -235,10 +230,10 @@ mod mariadb {
     use sqlx::{AssertSqlSafe, MySqlPool, query, query_scalar, raw_sql};
 
     use super::sql::{ROUNDS, clock_token, timed};
-    use super::{median, report, support};
+    use super::{median, report};
 
     pub(super) async fn measure() {
-        let Some((pool, _database)) = support::databases::mysql().await else { return };
+        let Some((pool, _database)) = leasehold_testdb::databases::mysql().await else { return };
         let setup = "CREATE TABLE stock (id BIGINT PRIMARY KEY, quantity BIGINT NOT NULL) ENGINE = InnoDB; \
                      INSERT INTO stock VALUES (1, 0)";
         raw_sql(setup).execute(&pool).await.expect("a table");

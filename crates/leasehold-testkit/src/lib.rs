@@ -73,7 +73,7 @@ pub use error::Error;
 #[cfg(feature = "history")]
 pub use history::{Event, History, Hold, Line, Recorder, Write};
 pub use inspect::{Stats, keys, stats};
-pub use notice::print_notice;
+pub use notice::{print_notice, skip_missing, skip_optional};
 pub use port::free_port;
 pub use proxy::{Fault, Proxy, ProxyCounts, Push, PushFault, Request, Restriction, ShardingProxy};
 pub use relay::{Conn, Direction, Relay};

@@ -1,8 +1,8 @@
 //! Messages that stay visible when a test passes.
 
+use std::collections::BTreeSet;
 use std::io::Write as _;
-
-use crate::error::Error;
+use std::sync::{Mutex, PoisonError};
 
 /// Prints a line to stderr, bypassing the test harness's output capture.
 pub fn print_notice(line: &str) {
@@ -10,11 +10,26 @@ pub fn print_notice(line: &str) {
     let _ = writeln!(std::io::stderr(), "leasehold-testkit: {line}");
 }
 
-/// Reports that a test is skipped. Panics instead if `LEASEHOLD_REQUIRE_ALL` is set.
-pub(crate) fn skip(problem: &str, cause: &Error) {
+/// Reports that a test is skipped because this machine lacks something that CI has. `reason` says what to install.
+///
+/// # Panics
+/// If `LEASEHOLD_REQUIRE_ALL` is set.
+pub fn skip_missing(reason: &str) {
     assert!(
         std::env::var_os("LEASEHOLD_REQUIRE_ALL").is_none(),
-        "{problem}, and LEASEHOLD_REQUIRE_ALL forbids skipping the test: {cause}"
+        "LEASEHOLD_REQUIRE_ALL forbids skipping this test: {reason}"
     );
-    print_notice(&format!("SKIPPED: {problem}: {cause}"));
+    print_once(&format!("SKIPPED: {reason}"));
+}
+
+/// Reports that a test is skipped because it is optional, or does not apply to the selected server or topology.
+pub fn skip_optional(reason: &str) {
+    print_once(&format!("skipped (optional): {reason}"));
+}
+
+fn print_once(line: &str) {
+    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    if PRINTED.lock().unwrap_or_else(PoisonError::into_inner).insert(line.to_owned()) {
+        print_notice(line);
+    }
 }

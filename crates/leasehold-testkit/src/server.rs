@@ -11,7 +11,7 @@ use crate::admin::Admin;
 use crate::aof::AofPosition;
 use crate::config::Config;
 use crate::error::Error;
-use crate::notice::print_notice;
+use crate::notice::skip_optional;
 use crate::simulator::{Simulator, Slot, needs_redis};
 use crate::source::{self, Endpoint, Instance};
 use crate::user::{User, Users};
@@ -241,7 +241,7 @@ impl Server {
     pub fn lacks(&self, feature: &str, since: (u32, u32)) -> bool {
         let lacks = self.version_number() < since;
         if lacks {
-            print_notice(&format!("not tested, because {} lacks {feature}", self.version));
+            skip_optional(&format!("{} lacks {feature}", self.version));
         }
         lacks
     }
@@ -266,7 +266,7 @@ impl Server {
     pub fn skip_in_container(&self) -> bool {
         let in_container = self.source == "container";
         if in_container {
-            print_notice("SKIPPED: a test does not work with a server in a container");
+            skip_optional("a test does not work with a server in a container");
         }
         in_container
     }

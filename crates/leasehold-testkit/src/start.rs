@@ -6,7 +6,7 @@ use crate::builder::Builder;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::error::Error;
-use crate::notice::skip;
+use crate::notice::skip_missing;
 use crate::server::Server;
 use crate::wait::eventually;
 use crate::{deploy, source};
@@ -40,7 +40,7 @@ impl Builder {
         match self.dedicated().try_with_clock().await {
             Ok(started) => Some(started),
             Err(error) => {
-                skip("cannot step the server's clock", &error);
+                skip_missing(&format!("cannot step the server's clock: {error}"));
                 None
             }
         }

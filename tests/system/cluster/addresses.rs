@@ -19,7 +19,7 @@ async fn configure(cluster: &Cluster, setting: &str, value: &str) {
 async fn nodes_are_reached_by_host_name_and_without_a_host() {
     let Some(cluster) = Cluster::start(2, 0).await else { return };
     if cluster.nodes()[0].version_number() < (7, 0) {
-        return leasehold_testkit::print_notice("skipped: this server announces only IP addresses");
+        return leasehold_testkit::skip_optional("this server announces only IP addresses");
     }
     // Without a host name, the first type announces `?`.
     for endpoint_type in ["hostname", "unknown-endpoint"] {

@@ -17,7 +17,7 @@ async fn shard_channels(node: &Server) -> usize {
 async fn waiters_keep_their_order_and_their_push_after_a_move_and_a_failover() {
     let Some(cluster) = Cluster::start(2, 1).await else { return };
     if cluster.nodes()[0].version_number() < (7, 0) {
-        return leasehold_testkit::print_notice("skipped: this server has no shard channels");
+        return leasehold_testkit::skip_optional("this server has no shard channels");
     }
     let url = cluster.url();
     let prefix = cluster.prefix();

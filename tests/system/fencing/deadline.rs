@@ -9,13 +9,13 @@ use leasehold::LostReason;
 use leasehold::memory::Store;
 use leasehold_fencing::PgFence;
 use leasehold_fencing::http::{FENCE_TOKEN, attach};
+use leasehold_testdb::databases;
 use leasehold_testkit::Server;
 use leasehold_tests::{acquire_free, client};
 use sqlx::error::DatabaseError;
 use sqlx::query;
 use tokio::time::Instant;
 
-use crate::fencing::support::databases;
 use crate::support::SHORT;
 
 #[tokio::test(start_paused = true)]

@@ -2,10 +2,9 @@
 
 use leasehold::Token;
 use leasehold_fencing::{FencedCommand, RedisFence};
+use leasehold_testdb::redis::client;
 use leasehold_testkit::Server;
 use leasehold_tests::log::Log;
-
-use super::support::redis::client;
 
 #[tokio::test]
 async fn command_on_the_key_of_its_mark_is_logged_once() {

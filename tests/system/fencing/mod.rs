@@ -6,6 +6,4 @@ mod losses;
 mod marks;
 mod paused_holder;
 mod repair;
-#[allow(dead_code)]
-mod support;
 mod transfers;

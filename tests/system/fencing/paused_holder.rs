@@ -10,19 +10,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use leasehold::{Client, Guard, Token};
+use leasehold_testdb::databases;
+use leasehold_testdb::http_store::HttpStore;
+use leasehold_testdb::object_store::FencedObjectStore;
+use leasehold_testdb::redis::client as fred_client;
+use leasehold_testdb::redis_store::RedisStore;
+use leasehold_testdb::sql_store::{MySqlStore, PgStore, SqliteStore};
+use leasehold_testdb::test_store::TestStore;
+use leasehold_testdb::tokens::unique_name;
 use leasehold_testkit::Server;
 use leasehold_tests::{client_builder, inspector::Inspector};
 use object_store::memory::InMemory;
 use tokio::sync::{mpsc, oneshot};
-
-use crate::fencing::support::databases;
-use crate::fencing::support::http_store::HttpStore;
-use crate::fencing::support::object_store::FencedObjectStore;
-use crate::fencing::support::redis::client as fred_client;
-use crate::fencing::support::redis_store::RedisStore;
-use crate::fencing::support::sql_store::{MySqlStore, PgStore, SqliteStore};
-use crate::fencing::support::test_store::TestStore;
-use crate::fencing::support::tokens::unique_name;
 
 /// How holders access the store. All modes but `Fenced` are bugs that the test must detect.
 #[derive(Debug, Clone, Copy, PartialEq)]

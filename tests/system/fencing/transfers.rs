@@ -9,14 +9,13 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use leasehold::{AllGuard, Client, ErrorKind};
 use leasehold_fencing::{FenceError, SqlFence};
+use leasehold_testdb::databases;
+use leasehold_testdb::fence_check::{FenceCheck as _, on_each_server};
+use leasehold_testdb::released::Released as _;
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::rng::Rng;
 use leasehold_tests::{client, ms};
 use sqlx::{AssertSqlSafe, ColumnIndex, Database, Decode, Error, Executor, Row as _, Type, raw_sql};
-
-use crate::fencing::support::databases;
-use crate::fencing::support::fence_check::{FenceCheck as _, on_each_server};
-use crate::fencing::support::released::Released as _;
 
 const ACCOUNTS: u64 = 3;
 const HOLDERS: usize = 4;

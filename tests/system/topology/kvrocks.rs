@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use leasehold::{Client, Outcome};
-use leasehold_testkit::{Admin, eventually, print_notice};
+use leasehold_testkit::{Admin, eventually, skip_optional};
 use leasehold_tests::{Limited, acquire_free, ms, until_push_works, wait_for_waiters};
 use tokio::time::{sleep, timeout};
 
@@ -27,7 +27,9 @@ impl Kvrocks {
     /// Returns `None` if the variable is not set.
     async fn start() -> Option<Self> {
         let Some(program) = std::env::var_os("LEASEHOLD_TEST_KVROCKS") else {
-            print_notice("SKIPPED: LEASEHOLD_TEST_KVROCKS is not set");
+            skip_optional(
+                "Kvrocks is missing; install it with `.ci/servers`, and set LEASEHOLD_TEST_KVROCKS",
+            );
             return None;
         };
         let address = SocketAddr::from(([127, 0, 0, 1], leasehold_testkit::free_port()));

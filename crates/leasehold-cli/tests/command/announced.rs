@@ -42,7 +42,7 @@ async fn a_node_that_names_itself_by_another_address_than_its_peers_is_listed() 
     let builder = Cluster::builder().primaries(2).replicas(0).nodes(inspectable());
     let Some(cluster) = builder.start().await else { return };
     let node = &cluster.nodes()[1];
-    if node.version_number() < (7, 0) {
+    if node.lacks("announced host names", (7, 0)) {
         return;
     }
     let call = async |arguments: &[&str]| {

@@ -15,9 +15,8 @@ async fn container(server: &Server, own_proc: bool, script: &str) -> Option<Chil
     unshare.extend(own_proc.then_some("--mount-proc"));
     let probe = execute(wrapper(server, &unshare).arg("true")).await;
     if probe.code != Some(0) {
-        let message = format!("cannot create a PID namespace: {}", probe.err);
-        assert!(std::env::var_os("LEASEHOLD_REQUIRE_ALL").is_none(), "{message}");
-        eprintln!("skipped: {message}");
+        let message = format!("cannot create a PID namespace with `unshare`: {}", probe.err.trim());
+        leasehold_testkit::skip_missing(&message);
         return None;
     }
     Some(wrapper(server, &unshare).args(["sh", "-c", script]).spawn().unwrap())

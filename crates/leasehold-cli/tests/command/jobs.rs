@@ -133,8 +133,7 @@ async fn promtool_accepts_the_metrics() {
     let mut promtool = tokio::process::Command::new("promtool");
     let promtool = promtool.args(["check", "metrics"]).stdin(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let Ok(mut promtool) = promtool else {
-        assert!(std::env::var_os("LEASEHOLD_REQUIRE_ALL").is_none(), "promtool is not installed");
-        return leasehold_testkit::print_notice("skipped: promtool is not installed");
+        return leasehold_testkit::skip_missing("promtool is missing; install the package `prometheus`");
     };
     promtool.stdin.take().unwrap().write_all(metrics.as_bytes()).await.unwrap();
     let checked = wait_for_exit(promtool).await;

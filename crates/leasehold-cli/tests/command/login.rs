@@ -2,7 +2,7 @@
 
 use std::process::Stdio;
 
-use leasehold_testkit::{Server, print_notice};
+use leasehold_testkit::{Server, skip_optional};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 use tokio::io::AsyncWriteExt as _;
 
@@ -71,7 +71,7 @@ async fn ca_accepts_the_self_signed_certificate_of_the_server() {
     let files = [cert_file.to_str().unwrap(), key_file.to_str().unwrap()];
     let set = ["CONFIG", "SET", "tls-cert-file", files[0], "tls-key-file", files[1]];
     if server.admin().await.call(&set).await.error().is_some() {
-        return print_notice("SKIPPED: the server cannot replace its certificate and key in one command");
+        return skip_optional("the server cannot replace its certificate and key in one command");
     }
     for arguments in [&["run", "a", "true"][..], &["list"], &["doctor"]] {
         let output = execute(leasehold(&server, arguments).env("LEASEHOLD_CA", &cert_file)).await;

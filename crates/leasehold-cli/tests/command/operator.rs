@@ -115,7 +115,7 @@ async fn guess_never_ends_a_hold_and_the_literal_name_wins() {
 #[tokio::test]
 async fn stop_without_the_prefix_arrives_before_the_next_renewal_and_is_logged_once() {
     let server = Server::start().await;
-    if server.version_number() < (7, 0) {
+    if server.lacks("change tracking in scripts", (7, 0)) {
         return;
     }
     let mut run =
@@ -152,7 +152,7 @@ async fn force_release_is_advised_only_once_the_holder_has_the_request() {
 #[tokio::test]
 async fn refused_check_of_shared_holds_is_a_warning() {
     let server = Server::dedicated().await;
-    if server.version_number() < (7, 0) {
+    if server.lacks("change tracking in scripts", (7, 0)) {
         return;
     }
     let mut run = leasehold(&server, &["run", "a", "--shared", "sleep", "600"]).spawn().unwrap();

@@ -7,10 +7,9 @@ use fred::interfaces::ClientLike;
 use fred::types::config::{Config, ReconnectPolicy};
 use fred::types::{Builder, CustomCommand};
 use leasehold_fencing::{FenceError, FencedCommand, IssueError, Issuer, RedisClaim, RedisFence};
+use leasehold_testdb::redis::client;
+use leasehold_testdb::tokens::token;
 use leasehold_testkit::{Cluster, Failover, eventually};
-
-use crate::support::redis::client;
-use crate::support::tokens::token;
 
 /// fred's default for `max_redirections`, and the recommended value.
 const REDIRECTIONS: [u32; 2] = [5, 0];

@@ -12,12 +12,11 @@ use axum::http;
 use axum::routing::{get, post};
 use leasehold_fencing::http::{AttachError, AttachLayer, FENCE_TOKEN, FenceLayer, attach, problem};
 use leasehold_fencing::{FenceError, Gate, Holding, Token, conformance};
+use leasehold_testdb::http_store::{HttpStore, send_request};
+use leasehold_testdb::tokens::token;
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tower::{Layer, Service, ServiceExt, service_fn};
-
-use crate::support::http_store::{HttpStore, send_request};
-use crate::support::tokens::token;
 
 const PROBLEMS: &str = "https://docs.rs/leasehold-fencing/latest/leasehold_fencing/http/fn.problem.html";
 

@@ -4,10 +4,9 @@
 use std::time::Duration;
 
 use leasehold_fencing::{FenceError, IssueError, Issuer, Memory, RepairError, Token, claim_or_repair};
+use leasehold_testdb::redis::{TIMEOUT, client, client_at};
+use leasehold_testdb::tokens::token;
 use leasehold_testkit::{Admin, Server, eventually, stats};
-
-use crate::support::redis::{TIMEOUT, client, client_at};
-use crate::support::tokens::token;
 
 const HOUR_MICROS: u64 = 3600 * 1_000_000;
 

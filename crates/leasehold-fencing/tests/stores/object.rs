@@ -8,6 +8,8 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use futures_util::FutureExt;
 use futures_util::stream::BoxStream;
 use leasehold_fencing::{FenceError, ObjectFence, conformance, content_of};
+use leasehold_testdb::object_store::FencedObjectStore;
+use leasehold_testdb::tokens::token;
 use object_store::memory::InMemory;
 use object_store::path::Path;
 use object_store::{
@@ -16,9 +18,6 @@ use object_store::{
     PutPayload, PutResult, Result,
 };
 use tokio::sync::Mutex;
-
-use crate::support::object_store::FencedObjectStore;
-use crate::support::tokens::token;
 
 /// The faults to inject into the next put.
 #[derive(Debug, Default)]

@@ -6,10 +6,9 @@ use fred::types::config::{Config, ServerConfig};
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use leasehold_fencing::{FencedCommand, Issuer, RedisClaim, RedisFence};
+use leasehold_testdb::redis::client_at;
+use leasehold_testdb::tokens::token;
 use leasehold_testkit::{Cluster, Direction, Failover, Fault, Proxy, Relay, Sentinel, Server, eventually};
-
-use crate::support::redis::client_at;
-use crate::support::tokens::token;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 

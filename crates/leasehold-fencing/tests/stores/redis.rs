@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use leasehold_fencing::{FenceError, FencedCommand, RedisFence, Token, conformance};
+use leasehold_testdb::redis::{TIMEOUT, client, client_at};
+use leasehold_testdb::redis_store::RedisStore;
+use leasehold_testdb::tokens::token;
 use leasehold_testkit::{Direction, Relay, Server, eventually, stats};
-
-use crate::support::redis::{TIMEOUT, client, client_at};
-use crate::support::redis_store::RedisStore;
-use crate::support::tokens::token;
 
 async fn stock_fence(server: &Server) -> RedisFence {
     RedisFence::new(client(server).await, "stock").timeout(TIMEOUT)

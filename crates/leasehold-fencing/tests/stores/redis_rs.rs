@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use leasehold_fencing::lua::{CALL, CLAIM};
 use leasehold_fencing::{FenceError, FencedCommand, RedisFence, Token};
+use leasehold_testdb::redis::{TIMEOUT, client};
+use leasehold_testdb::tokens::token;
 use leasehold_testkit::Server;
 use redis::aio::MultiplexedConnection;
-
-use crate::support::redis::{TIMEOUT, client};
-use crate::support::tokens::token;
 
 struct Stock(MultiplexedConnection);
 

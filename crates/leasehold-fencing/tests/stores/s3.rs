@@ -11,16 +11,16 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use leasehold_fencing::{FenceError, FencedObject, ObjectFence, Token, conformance};
+use leasehold_testdb::object_store::FencedObjectStore;
+use leasehold_testdb::tokens::{token, unique_name};
 use object_store::path::Path;
 use object_store::{
     Attribute, Attributes, Error, ObjectStore, ObjectStoreExt, PutMode, PutOptions, TagSet, UpdateVersion,
 };
 
 use crate::support::cancel::cancel_after;
-use crate::support::object_store::FencedObjectStore;
 use crate::support::s3_client::{BUCKET, direct, proxied, send};
 use crate::support::s3_server::endpoint;
-use crate::support::tokens::{token, unique_name};
 
 fn new_path() -> Path {
     Path::from(format!("{}/report", unique_name("reports")))

@@ -4,7 +4,7 @@ mod frames;
 mod keys;
 mod pair;
 
-use leasehold_testkit::{Clock, print_notice};
+use leasehold_testkit::{Clock, skip_optional};
 
 pub use self::pair::Pair;
 use crate::Mode;
@@ -46,7 +46,7 @@ pub async fn start() -> Option<(leasehold_testkit::Server, Clock)> {
 pub fn is_modeled(server: &leasehold_testkit::Server) -> bool {
     let is_modeled = server.version().starts_with("redis 7.0.");
     if !is_modeled {
-        print_notice(&format!("SKIPPED: the model follows Redis 7.0, not {}", server.version()));
+        skip_optional(&format!("the model follows Redis 7.0, not {}", server.version()));
     }
     is_modeled
 }

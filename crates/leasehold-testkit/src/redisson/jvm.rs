@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 use super::install;
-use crate::notice::skip;
+use crate::notice::skip_missing;
 use crate::wait::scale_timeout;
 
 /// Ends a test that would otherwise hang.
@@ -61,7 +61,7 @@ impl Jvm {
     pub fn get(jar: Jar) -> Option<&'static Self> {
         static STARTED: [OnceLock<io::Result<Jvm>>; 2] = [const { OnceLock::new() }; 2];
         if let Err(cause) = install::check_programs() {
-            skip("Redisson cannot run", &cause);
+            skip_missing(&format!("Redisson cannot run: {cause}"));
             return None;
         }
         match STARTED[jar as usize].get_or_init(|| Self::start(jar)) {

@@ -7,7 +7,7 @@ use crate::builder::Builder;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::error::Error;
-use crate::notice::skip;
+use crate::notice::skip_missing;
 use crate::reply::Reply;
 use crate::server::Server;
 use crate::source;
@@ -30,13 +30,13 @@ impl Template {
             base = base.source("binary");
         }
         if let Err(error) = source::select(&base.0).await {
-            skip("cannot start several connected servers", &error);
+            skip_missing(&format!("cannot start several connected servers: {error}"));
             return None;
         }
         let replica_clock =
             match replicas_behind.map(|offset| Ok::<_, Error>((Clock::behind(offset)?, offset))) {
                 Some(Err(error)) => {
-                    skip("cannot shift a replica's clock", &error);
+                    skip_missing(&format!("cannot shift a replica's clock: {error}"));
                     return None;
                 }
                 clock => clock.and_then(Result::ok),
@@ -74,7 +74,7 @@ impl Template {
         let Some((_, offset)) = &self.replica_clock else { return Some(()) };
         for replica in replicas {
             if !Clock::is_behind(replica, *offset).await {
-                skip("cannot shift a replica's clock", &Error::new("the server ignores LD_PRELOAD"));
+                skip_missing("cannot shift a replica's clock: the server ignores LD_PRELOAD");
                 return None;
             }
         }

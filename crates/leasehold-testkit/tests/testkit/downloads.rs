@@ -8,7 +8,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use leasehold_testkit::{Server, print_notice};
+use leasehold_testkit::{Server, skip_optional};
 
 /// Is set in the child process, to the file in which the child stores its error.
 const ERROR_FILE_VAR: &str = "LEASEHOLD_TESTKIT_ERROR_FILE";
@@ -60,7 +60,7 @@ async fn check_refused_download(source: &'static str, package_manager: &[&str]) 
     }
     let version = Command::new(package_manager[0]).args(&package_manager[1..]).arg("--version").output();
     if !version.is_ok_and(|output| output.status.success()) {
-        print_notice(&format!("SKIPPED: `{}` is not installed", package_manager.join(" ")));
+        skip_optional(&format!("`{}` is not installed", package_manager.join(" ")));
         return Ok(());
     }
 

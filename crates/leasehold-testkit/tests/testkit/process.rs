@@ -96,3 +96,17 @@ async fn require_all_fails_a_clock_test_that_would_be_skipped() -> std::io::Resu
     assert!(!required.status.success() && stderr.contains("LEASEHOLD_REQUIRE_ALL"), "{stderr}");
     Ok(())
 }
+
+#[test]
+fn each_reason_for_a_skip_is_printed_once_and_an_optional_one_never_fails() -> std::io::Result<()> {
+    if is_child() {
+        ["first", "second", "first"].into_iter().for_each(leasehold_testkit::skip_optional);
+        return Ok(());
+    }
+    let output = child()?.env("LEASEHOLD_REQUIRE_ALL", "1").output()?;
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let reasons: Vec<_> = stderr.lines().filter_map(|line| line.rsplit(": ").next()).collect();
+    assert_eq!(reasons, ["first", "second"]);
+    assert!(output.status.success());
+    Ok(())
+}

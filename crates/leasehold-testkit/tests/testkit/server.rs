@@ -4,13 +4,13 @@ use std::io::ErrorKind;
 use std::net::UdpSocket;
 use std::time::Duration;
 
-use leasehold_testkit::{Admin, Relay, Server, print_notice};
+use leasehold_testkit::{Admin, Relay, Server, skip_optional};
 
 /// Other test processes skip a port whose UDP port is bound.
 #[tokio::test]
 async fn a_killed_server_keeps_its_port_reserved() {
     let Ok(server) = Server::builder().dedicated().source("binary").try_start().await else {
-        return print_notice("SKIPPED: no server binary on the PATH");
+        return skip_optional("no server is on the PATH; install `redis-server` or `valkey-server`");
     };
     server.kill().await;
     assert_eq!(UdpSocket::bind(server.address()).unwrap_err().kind(), ErrorKind::AddrInUse);
@@ -39,7 +39,7 @@ async fn supports_password_login_and_unix_sockets() -> std::io::Result<()> {
     let mut client = Admin::connect(server.address(), "", "p@ss word").await?;
     assert!(client.call(&["EXISTS", "a"]).await.error().is_some());
 
-    if server.source() == "container" {
+    if server.skip_in_container() {
         return Ok(()); // A Unix socket in a container is not reachable from the host.
     }
     let server = Server::builder().unix().start().await;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use leasehold_testkit::{Server, keys, print_notice};
+use leasehold_testkit::{Server, keys, print_notice, skip_optional};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -58,7 +58,7 @@ async fn check_tls(server: &Server) -> std::io::Result<()> {
 #[tokio::test]
 async fn binary_source() -> std::io::Result<()> {
     let Ok(server) = Server::builder().source("binary").tls().try_start().await else {
-        print_notice("SKIPPED: no server binary on the PATH");
+        skip_optional("no server is on the PATH; install `redis-server` or `valkey-server`");
         return Ok(());
     };
     check_tls(&server).await?;
@@ -77,7 +77,7 @@ async fn container_source() -> std::io::Result<()> {
         }
         // CI starts a container engine and sets this variable. Elsewhere a missing engine is not a failure.
         Err(error) if std::env::var_os("LEASEHOLD_TEST_IMAGE").is_none() => {
-            print_notice(&format!("SKIPPED, no container was tested: {error}"));
+            skip_optional(&format!("containers need Docker: {error}"));
         }
         Err(error) => panic!("{error}"),
     }

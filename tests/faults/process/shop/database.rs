@@ -1,10 +1,10 @@
 //! The shop's database, as the test sees it.
 
+use leasehold_testdb::databases::{self, DatabaseGuard};
 use leasehold_testkit::eventually;
 use sqlx::{ConnectOptions as _, PgPool, Postgres, Transaction, query, query_as, query_scalar};
 
 use crate::TIMEOUT;
-use crate::support::databases::{self, DatabaseGuard};
 
 const INITIAL_STOCK: i64 = 1_000_000;
 

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::process::Command;
 
 use leasehold::Client;
-use leasehold_testkit::{Server, print_notice};
+use leasehold_testkit::{Server, skip_optional};
 use leasehold_tests::{acquire_free, ms};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
 use tokio::time::timeout;
@@ -22,7 +22,7 @@ fn rerun_with_two_addresses(name: &str) {
         command
     };
     if !in_namespace().arg("true").output().is_ok_and(|output| output.status.success()) {
-        return print_notice("SKIPPED: cannot create a mount namespace");
+        return skip_optional("cannot create a mount namespace with `unshare`");
     }
     let mut test = in_namespace();
     test.arg(std::env::current_exe().unwrap()).args(["--exact", name]);

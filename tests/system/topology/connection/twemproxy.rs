@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
 use leasehold::{Client, Error, ErrorKind, blocking};
-use leasehold_testkit::{Relay, Server, eventually, print_notice};
+use leasehold_testkit::{Relay, Server, eventually};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -29,8 +29,7 @@ impl Twemproxy {
     async fn start(server: &Server) -> Option<Self> {
         let is_installed = |program: &&str| Command::new(program).arg("--version").output().is_ok();
         let Some(program) = ["nutcracker", "/usr/sbin/nutcracker"].into_iter().find(is_installed) else {
-            assert!(std::env::var_os("LEASEHOLD_REQUIRE_ALL").is_none(), "nutcracker is not installed");
-            print_notice("SKIPPED: nutcracker is not installed");
+            leasehold_testkit::skip_missing("twemproxy is missing; install the package `nutcracker`");
             return None;
         };
         let [open, with_password, stats] =

@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use leasehold_fencing::{Dialect, FenceError, Isolation, MySqlFence, PgFence, SqlFence, SqliteFence, Token};
+use leasehold_testdb::databases;
+use leasehold_testdb::tokens::token;
 use sqlx::postgres::PgPoolOptions;
 use sqlx::{Pool, query, query_scalar};
 use tokio::time::timeout;
 
 use crate::support::cancel::cancel_after;
-use crate::support::databases;
-use crate::support::tokens::token;
 
 #[tokio::test]
 async fn begin_rejects_stale_and_duplicate_tokens() {
@@ -83,7 +83,7 @@ async fn claim_after_the_snapshot_is_reported_as_stale() {
     let Some((pool, _database)) = databases::postgres().await else { return };
     for level in [Isolation::ReadCommitted, Isolation::RepeatableRead, Isolation::Serializable] {
         let fence = PgFence::new("orders").isolation(level);
-        let resource = crate::support::tokens::unique_name("orders/");
+        let resource = leasehold_testdb::tokens::unique_name("orders/");
         let claim = fence.claim(&pool, &token(&resource, 7, 1)).await.unwrap();
         // The mark check takes its snapshot and then waits for this uncommitted claim.
         let mut newer = pool.begin().await.unwrap();

@@ -8,16 +8,16 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::{join, join_all};
 use leasehold_fencing::{FenceError, FencedTx, Isolation, MySqlFence, MySqlRowFence, conformance};
+use leasehold_testdb::fence_check::{BeginAt as _, FenceCheck as _, FunctionStore, LEVELS};
+use leasehold_testdb::sql_store::MySqlStore;
+use leasehold_testdb::tokens::token;
+use leasehold_testdb::{databases, galera};
 use leasehold_testkit::eventually;
 use sqlx::mysql::{MySqlConnectOptions, MySqlPoolOptions};
 use sqlx::{Connection as _, Error, MySql, MySqlConnection, MySqlPool, Row as _};
 use sqlx::{query, query_scalar, raw_sql};
 
 use super::{function, plain_sql};
-use crate::support::fence_check::{BeginAt as _, FenceCheck as _, FunctionStore, LEVELS};
-use crate::support::sql_store::MySqlStore;
-use crate::support::tokens::token;
-use crate::support::{databases, galera};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 

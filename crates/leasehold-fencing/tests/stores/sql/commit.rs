@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use leasehold_fencing::{FenceError, MySqlFence, PgFence, SqliteFence, SqliteRowFence};
+use leasehold_testdb::databases;
+use leasehold_testdb::tokens::token;
 use sqlx::error::DatabaseError;
 use sqlx::mysql::MySqlPoolOptions;
 use sqlx::postgres::PgPoolOptions;
@@ -10,8 +12,6 @@ use sqlx::sqlite::{SqliteJournalMode, SqlitePoolOptions};
 use sqlx::{AssertSqlSafe, Connection, MySqlConnection, query, query_scalar, raw_sql};
 
 use crate::support::cancel::cancel_after;
-use crate::support::databases;
-use crate::support::tokens::token;
 
 async fn write(connection: &mut MySqlConnection, name: &str, value: i32) -> Result<(), sqlx::Error> {
     let write = query("UPDATE register SET value = ? WHERE name = ?").bind(value).bind(name);

@@ -1,9 +1,8 @@
 //! Runs the conformance suite on each database.
 
 use leasehold_fencing::conformance;
-
-use crate::support::databases;
-use crate::support::sql_store::{MySqlStore, PgStore, SqliteStore};
+use leasehold_testdb::databases;
+use leasehold_testdb::sql_store::{MySqlStore, PgStore, SqliteStore};
 
 #[tokio::test]
 async fn postgres_conforms() {

@@ -4,12 +4,11 @@ use std::process::Command;
 use std::time::Duration;
 
 use leasehold_fencing::{FenceError, PgFence};
+use leasehold_testdb::databases;
+use leasehold_testdb::tokens::token;
 use leasehold_testkit::eventually;
 use sqlx::{PgConnection, PgPool, query, query_scalar};
 use tokio::time::timeout;
-
-use crate::support::databases;
-use crate::support::tokens::token;
 
 /// Suspends the WAL writer, so that only synchronous commits reach the disk. Dropping it crashes the
 /// server.

@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use leasehold_fencing::{FenceError, MySqlFence, PgFence, SqlFence, Token};
+use leasehold_testdb::databases;
+use leasehold_testdb::fence_check::{FenceCheck as _, on_each_server, sqlstate};
+use leasehold_testdb::released::Released as _;
+use leasehold_testdb::tokens::{token, unique_name};
 use leasehold_testkit::eventually;
 use sqlx::mysql::{MySqlDatabaseError, MySqlPoolOptions};
 use sqlx::postgres::{PgDatabaseError, PgPoolOptions};
 use sqlx::{AssertSqlSafe, Error, PgConnection, PgPool, query, query_as, query_scalar, raw_sql};
 use tokio::time::{sleep, timeout};
 
-use crate::support::databases;
-use crate::support::fence_check::{FenceCheck as _, on_each_server, sqlstate};
-use crate::support::released::Released as _;
-use crate::support::tokens::{token, unique_name};
 use crate::support::warnings::Warnings;
 
 const TIMEOUT: Duration = Duration::from_secs(60);

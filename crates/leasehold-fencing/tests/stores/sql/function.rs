@@ -4,17 +4,16 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use leasehold_fencing::{FenceError, SqlFence, conformance};
+use leasehold_testdb::databases::{self, WaitUntilBlocked as _};
+use leasehold_testdb::fence_check::{
+    BeginAt as _, FenceCheck as _, FunctionStore, LEVELS, on_each_server, sqlstate,
+};
+use leasehold_testdb::released::Released as _;
+use leasehold_testdb::sql_store::{MySqlStore, PgStore};
+use leasehold_testdb::tokens::{token, unique_name};
 use sqlx::mysql::MySqlPoolOptions;
 use sqlx::{MySqlPool, query, query_scalar, raw_sql};
 use tokio::time::timeout;
-
-use crate::support::databases::{self, WaitUntilBlocked as _};
-use crate::support::fence_check::{
-    BeginAt as _, FenceCheck as _, FunctionStore, LEVELS, on_each_server, sqlstate,
-};
-use crate::support::released::Released as _;
-use crate::support::sql_store::{MySqlStore, PgStore};
-use crate::support::tokens::{token, unique_name};
 
 /// How long a call must stay pending to count as waiting.
 const PAUSE: Duration = Duration::from_millis(200);

@@ -2,11 +2,11 @@
 
 use futures_util::future::join_all;
 use leasehold_fencing::{Dialect, MySqlFence, PgFence, SqlFence, SqliteFence, migration};
+use leasehold_testdb::databases;
+use leasehold_testdb::fence_check::FenceCheck as _;
+use leasehold_testdb::tokens::{token, unique_name};
 use sqlx::{AssertSqlSafe, Executor, MySqlPool, PgPool, Pool, raw_sql};
 
-use crate::support::databases;
-use crate::support::fence_check::FenceCheck as _;
-use crate::support::tokens::{token, unique_name};
 use crate::support::warnings::Warnings;
 
 pub(super) async fn check_concurrent<DB: Dialect>(pool: &Pool<DB>)

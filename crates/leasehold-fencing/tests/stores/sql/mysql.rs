@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use leasehold_fencing::{FenceError, Isolation, MySqlFence, conformance};
+use leasehold_testdb::databases;
+use leasehold_testdb::server::{MARIADB, MYSQL, Server};
+use leasehold_testdb::sql_store::MySqlStore;
+use leasehold_testdb::tokens::{token, unique_name};
 use sqlx::mysql::MySqlPoolOptions;
 use sqlx::{AssertSqlSafe, MySqlPool, query, query_scalar, raw_sql};
 
 use super::{migrate, plain_sql, prune, schema, starvation, upgrade};
-use crate::support::databases;
-use crate::support::server::{MARIADB, MYSQL, Server};
-use crate::support::sql_store::MySqlStore;
-use crate::support::tokens::{token, unique_name};
 
 #[tokio::test]
 async fn works_on_mariadb() {

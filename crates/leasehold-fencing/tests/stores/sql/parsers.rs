@@ -1,15 +1,14 @@
 //! Tests that the token parsers in SQL agree with the one in Rust.
 
 use leasehold_fencing::{FenceError, SqlFence, Token, Tokens};
+use leasehold_testdb::databases;
+use leasehold_testdb::fence_check::{FenceCheck as _, on_each_server, sqlstate};
+use leasehold_testdb::tokens::token;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 use sqlx::raw_sql;
-
-use crate::support::databases;
-use crate::support::fence_check::{FenceCheck as _, on_each_server, sqlstate};
-use crate::support::tokens::token;
 
 const CASES: usize = 400;
 

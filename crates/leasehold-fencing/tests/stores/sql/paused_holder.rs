@@ -4,12 +4,11 @@
 use std::time::Duration;
 
 use leasehold_fencing::{FenceError, Isolation, MySqlFence, PgFence, SqliteFence, Token};
+use leasehold_testdb::databases;
+use leasehold_testdb::tokens::token;
 use sqlx::{Error, query, query_scalar};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
-
-use crate::support::databases;
-use crate::support::tokens::token;
 
 /// How a holder accesses the data. All modes but `Fenced` are bugs that the test must detect.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -114,7 +113,7 @@ macro_rules! scenario {
                 mode: Mode,
                 before: u32,
             ) -> Option<String> {
-                let resource = crate::support::tokens::unique_name("orders/");
+                let resource = leasehold_testdb::tokens::unique_name("orders/");
                 let insert = concat!("INSERT INTO register (name, value) VALUES ('", "%", "', 0)");
                 let insert = insert.replace('%', &resource);
                 query(sqlx::AssertSqlSafe(insert)).execute(pool).await.unwrap();

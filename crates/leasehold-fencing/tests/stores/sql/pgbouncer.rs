@@ -2,12 +2,12 @@
 
 use futures_util::future::join_all;
 use leasehold_fencing::{FenceError, Isolation, PgFence, PgRowFence};
+use leasehold_testdb::tokens::{token, unique_name};
+use leasehold_testdb::{databases, server};
 use sqlx::postgres::{PgConnectOptions, PgPoolOptions};
 use sqlx::{PgPool, query, query_scalar};
 
 use super::{migrate, prune, starvation};
-use crate::support::tokens::{token, unique_name};
-use crate::support::{databases, server};
 
 const INCREMENT: &str = "UPDATE register SET value = value + 1 WHERE name = $1";
 

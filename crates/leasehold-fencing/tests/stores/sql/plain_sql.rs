@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use leasehold_fencing::{Dialect, FenceError, SqlFence};
+use leasehold_testdb::databases;
+use leasehold_testdb::tokens::token;
 use sqlx::{AssertSqlSafe, Executor, Pool, Transaction, raw_sql};
 use tokio::time::timeout;
-
-use crate::support::databases;
-use crate::support::tokens::token;
 
 const PAGE: &str = include_str!("../../../../../docs/reference/plain-sql.md");
 

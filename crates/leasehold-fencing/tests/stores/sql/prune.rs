@@ -3,13 +3,13 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use leasehold_fencing::{Dialect, FenceError, PgFence, SqlFence, Token};
+use leasehold_testdb::databases;
+use leasehold_testdb::fence_check::on_each_server;
+use leasehold_testdb::released::Released as _;
+use leasehold_testdb::tokens::token;
 use sqlx::{AssertSqlSafe, Executor, FromRow, Pool, Row as _, raw_sql};
 
-use crate::support::databases;
-use crate::support::fence_check::on_each_server;
-use crate::support::released::Released as _;
 use crate::support::released_routines::{RELEASES, ReleasedRoutines as _};
-use crate::support::tokens::token;
 
 const DAY: Duration = Duration::from_secs(86_400);
 

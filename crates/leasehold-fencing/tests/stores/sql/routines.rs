@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use leasehold_fencing::{Dialect, FenceError, MySqlFence, PgFence, SqlFence};
+use leasehold_testdb::databases;
+use leasehold_testdb::fence_check::{FenceCheck as _, on_each_server};
+use leasehold_testdb::tokens::{token, unique_name};
 use leasehold_testkit::eventually;
 use sqlx::{AssertSqlSafe, Executor, MySqlPool, PgPool, Pool, query_scalar, raw_sql};
 
-use crate::support::databases;
-use crate::support::fence_check::{FenceCheck as _, on_each_server};
 use crate::support::released_routines::{RELEASES, Release, ReleasedRoutines as _};
-use crate::support::tokens::{token, unique_name};
 use crate::support::warnings::Warnings;
 
 const POSTGRES_TABLE: &str = include_str!("../../../migrations/postgres.sql");

@@ -1,10 +1,9 @@
 //! Tests row-level fences on each database.
 
 use leasehold_fencing::{FenceError, MySqlRowFence, PgRowFence, SqliteRowFence};
+use leasehold_testdb::databases;
+use leasehold_testdb::tokens::token;
 use sqlx::{query, query_scalar};
-
-use crate::support::databases;
-use crate::support::tokens::token;
 
 macro_rules! row_level {
     ($name:ident, $database:path, $fence:ty, $set:literal) => {

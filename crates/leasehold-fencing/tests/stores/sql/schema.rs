@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use leasehold_fencing::{Dialect, FenceError, MySqlFence, PgFence, SqlFence, SqliteFence};
+use leasehold_testdb::databases::{self, connect_as_new_role};
+use leasehold_testdb::tokens::{token, unique_name};
 use sqlx::{AssertSqlSafe, MySqlPool, PgPool, Pool, raw_sql};
 
-use crate::support::databases::{self, connect_as_new_role};
-use crate::support::tokens::{token, unique_name};
 use crate::support::warnings::Warnings;
 
 /// Needs quoting in every database.

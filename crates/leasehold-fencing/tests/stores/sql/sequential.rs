@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use leasehold_fencing::{FenceError, FencedTx, Isolation, PgFence, Token};
+use leasehold_testdb::databases;
+use leasehold_testdb::tokens::{token, unique_name};
 use sqlx::postgres::PgPoolOptions;
 use sqlx::{PgConnection, PgPool, Postgres, query, query_scalar};
 
 use crate::support::cancel::cancel_after;
-use crate::support::databases;
-use crate::support::tokens::{token, unique_name};
 
 async fn value(connection: &mut PgConnection, token: &Token) -> i32 {
     let read = query_scalar("SELECT value FROM register WHERE name = $1").bind(token.resource());

@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use leasehold_fencing::{Dialect, FenceError, SqlFence, SqliteFence, Token};
+use leasehold_testdb::databases;
+use leasehold_testdb::fence_check::{FenceCheck as _, on_each_server};
+use leasehold_testdb::tokens::token;
 use sqlx::{Error, Pool};
 use tokio::time::timeout;
-
-use crate::support::databases;
-use crate::support::fence_check::{FenceCheck as _, on_each_server};
-use crate::support::tokens::token;
 
 const PAUSE: Duration = Duration::from_millis(200);
 

@@ -5,13 +5,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use leasehold_fencing::{Dialect, FenceError, Isolation, PgFence, PgRowFence, SqlFence};
+use leasehold_testdb::databases;
+use leasehold_testdb::tokens::{token, unique_name};
 use leasehold_testkit::eventually;
 use sqlx::Pool;
 use sqlx::error::DatabaseError;
 use tokio::time::sleep;
-
-use crate::support::databases;
-use crate::support::tokens::{token, unique_name};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 

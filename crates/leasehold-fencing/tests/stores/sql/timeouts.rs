@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use leasehold_fencing::{FenceError, PgFence};
+use leasehold_testdb::databases;
+use leasehold_testdb::fence_check::FenceCheck as _;
+use leasehold_testdb::tokens::{token, unique_name};
 use sqlx::{PgConnection, PgPool, query_scalar, raw_sql};
-
-use crate::support::databases;
-use crate::support::fence_check::FenceCheck as _;
-use crate::support::tokens::{token, unique_name};
 
 async fn timeouts(connection: &mut PgConnection) -> String {
     let show = "SELECT concat_ws(' ', current_setting('statement_timeout'), current_setting('lock_timeout'), \

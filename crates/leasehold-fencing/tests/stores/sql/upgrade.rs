@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use leasehold_fencing::{Dialect, FenceError, SqlFence};
+use leasehold_testdb::databases;
+use leasehold_testdb::tokens::token;
 use sqlx::{AssertSqlSafe, Executor, Pool, raw_sql};
 use tokio::time::timeout;
-
-use crate::support::databases;
-use crate::support::tokens::token;
 
 /// The statements of 0.1.0 with their values filled in. `{seq}` stands for the sequence.
 pub(super) struct OldStatements {

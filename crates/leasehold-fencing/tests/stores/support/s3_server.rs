@@ -6,11 +6,11 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use axum::http::Method;
+use leasehold_testdb::tokens::unique_name;
 use leasehold_testkit::eventually;
 use tokio::sync::OnceCell;
 
 use super::s3_client::{BUCKET, send};
-use super::tokens::unique_name;
 
 /// Runs a command in the directory `$1` until standard input closes, then kills it and removes its files.
 /// The server always creates its gRPC sockets, `$2`, in `/tmp`.
@@ -34,8 +34,9 @@ struct Server {
 pub(crate) async fn endpoint() -> Option<&'static str> {
     static SERVER: OnceCell<Server> = OnceCell::const_new();
     let Some(program) = program() else {
-        assert!(std::env::var_os("LEASEHOLD_REQUIRE_ALL").is_none(), "SeaweedFS is missing");
-        eprintln!("SKIPPED: SeaweedFS is not installed; set LEASEHOLD_TEST_WEED or add `weed` to PATH");
+        leasehold_testkit::skip_missing(
+            "the S3 server is missing; install SeaweedFS, and set LEASEHOLD_TEST_WEED to its `weed`",
+        );
         return None;
     };
     Some(&SERVER.get_or_init(|| start(program)).await.endpoint)

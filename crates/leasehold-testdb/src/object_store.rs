@@ -7,15 +7,15 @@ use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt as _};
 use tokio::sync::Mutex;
 
-use super::test_store::{TestStore, key};
+use crate::test_store::{TestStore, key};
 
-pub(crate) struct FencedObjectStore {
+pub struct FencedObjectStore {
     store: Arc<dyn ObjectStore>,
     fence: ObjectFence,
 }
 
 impl FencedObjectStore {
-    pub(crate) fn new(store: Arc<dyn ObjectStore>, scope: &str) -> Self {
+    pub fn new(store: Arc<dyn ObjectStore>, scope: &str) -> Self {
         Self { fence: ObjectFence::new(Arc::clone(&store), scope), store }
     }
 }

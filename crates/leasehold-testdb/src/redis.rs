@@ -9,14 +9,14 @@ use fred::types::config::{Config, ReconnectPolicy};
 use leasehold_testkit::Server;
 
 /// Replaces the default timeout of a fence or an issuer, which a busy machine can exceed.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
+pub const TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(crate) async fn client(server: &Server) -> Client {
+pub async fn client(server: &Server) -> Client {
     client_at(&server.admin_url()).await
 }
 
 /// Keeps fred's default of three attempts per command, which the fence must override.
-pub(crate) async fn client_at(url: &str) -> Client {
+pub async fn client_at(url: &str) -> Client {
     let mut builder = Builder::from_config(Config::from_url(url).unwrap());
     builder.set_policy(ReconnectPolicy::new_constant(0, 20));
     builder.with_connection_config(|connection| connection.connection_timeout = Duration::from_secs(5));

@@ -8,7 +8,9 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use super::tokens::unique_name;
+use leasehold_testkit::skip_missing;
+
+use crate::tokens::unique_name;
 
 /// Runs a command until standard input closes, then sends it the signal `$1` and deletes the directory `$2`. After a
 /// line of input, it only waits for the command.
@@ -20,8 +22,8 @@ const SUPERVISOR: &str = r#"
 
 /// A running server. It is killed and its data is deleted when this value is dropped or the process exits.
 #[derive(Debug)]
-pub(crate) struct Server {
-    pub(crate) url: String,
+pub struct Server {
+    pub url: String,
     supervisor: Option<Child>,
     socket: PathBuf,
 }
@@ -35,7 +37,7 @@ impl Server {
     }
 
     /// Shuts MariaDB down cleanly. A signal can hang a server that is still starting.
-    pub(super) fn stop_keeping_data(mut self) {
+    pub(crate) fn stop_keeping_data(mut self) {
         let mut client = Command::new("mariadb");
         client.args(["--no-defaults", "--user=root", "--execute=SHUTDOWN", "--socket"]).arg(&self.socket);
         // A Galera node refuses the statement until it is ready.
@@ -56,24 +58,34 @@ impl Drop for Server {
 }
 
 /// A server that tests share.
-pub(crate) struct SharedServer {
-    name: &'static str,
+pub struct SharedServer {
+    /// Printed if the server is not installed.
+    notice: &'static str,
     variable: &'static str,
     start: fn(&Path) -> Option<Server>,
     running: OnceLock<Option<Arc<Server>>>,
 }
 
-pub(crate) static POSTGRES: SharedServer = SharedServer::new("PostgreSQL", "LEASEHOLD_POSTGRES", postgres);
-pub(crate) static MARIADB: SharedServer = SharedServer::new("MariaDB", "LEASEHOLD_MYSQL", mariadb);
-pub(crate) static MYSQL: SharedServer = SharedServer::new("MySQL", "LEASEHOLD_ORACLE_MYSQL", mysql);
+pub static POSTGRES: SharedServer = SharedServer::new(
+    "PostgreSQL is missing; install the package `postgresql`",
+    "LEASEHOLD_POSTGRES",
+    postgres,
+);
+pub static MARIADB: SharedServer =
+    SharedServer::new("MariaDB is missing; install the package `mariadb-server`", "LEASEHOLD_MYSQL", mariadb);
+pub static MYSQL: SharedServer = SharedServer::new(
+    "MySQL is missing; install it with `.ci/servers`, and set LEASEHOLD_TEST_MYSQLD to its `mysqld`",
+    "LEASEHOLD_ORACLE_MYSQL",
+    mysql,
+);
 
 impl SharedServer {
-    const fn new(name: &'static str, variable: &'static str, start: fn(&Path) -> Option<Server>) -> Self {
-        Self { name, variable, start, running: OnceLock::new() }
+    const fn new(notice: &'static str, variable: &'static str, start: fn(&Path) -> Option<Server>) -> Self {
+        Self { notice, variable, start, running: OnceLock::new() }
     }
 
     /// Returns the shared server, or prints a notice and returns `None` if it is not installed.
-    pub(crate) fn get(&self) -> Option<Arc<Server>> {
+    pub fn get(&self) -> Option<Arc<Server>> {
         let start = || match std::env::var(self.variable) {
             Ok(url) => Some(Arc::new(Server { url, supervisor: None, socket: PathBuf::new() })),
             Err(_) => self.start(),
@@ -82,25 +94,20 @@ impl SharedServer {
     }
 
     /// Starts a dedicated server, for tests that would disturb others. Ignores the URL in the environment.
-    pub(crate) fn start(&self) -> Option<Arc<Server>> {
+    pub fn start(&self) -> Option<Arc<Server>> {
         let server = (self.start)(&std::env::temp_dir().join(unique_name("leasehold")));
         if server.is_none() {
-            skip(&format!("{} is not installed, and {} is not set", self.name, self.variable));
+            skip_missing(self.notice);
         }
         server.map(Arc::new)
     }
 }
 
-pub(super) fn skip(reason: &str) {
-    assert!(std::env::var_os("LEASEHOLD_REQUIRE_ALL").is_none(), "{reason}");
-    eprintln!("SKIPPED: {reason}");
-}
-
 /// Starts `PgBouncer` in transaction mode in front of the server at `host` and `port`. It uses its idle
 /// sessions in rotation, so consecutive transactions of a client run in different sessions.
-pub(crate) fn pgbouncer(host: &str, port: u16) -> Option<Server> {
+pub fn pgbouncer(host: &str, port: u16) -> Option<Server> {
     let Some(program) = which("pgbouncer") else {
-        skip("PgBouncer is not installed");
+        skip_missing("PgBouncer is missing; install the package `pgbouncer`");
         return None;
     };
     let directory = std::env::temp_dir().join(unique_name("leasehold"));
@@ -151,7 +158,7 @@ fn mariadb(directory: &Path) -> Option<Server> {
     spawn_mariadb(directory, |_| {})
 }
 
-pub(super) fn install_mariadb(directory: &Path) -> Option<()> {
+pub(crate) fn install_mariadb(directory: &Path) -> Option<()> {
     let install = which("mariadb-install-db")?;
     let account = Account::current();
     let mut install = Command::new(install);
@@ -162,7 +169,7 @@ pub(super) fn install_mariadb(directory: &Path) -> Option<()> {
     Some(())
 }
 
-pub(super) fn spawn_mariadb(directory: &Path, configure: impl FnOnce(&mut Command)) -> Option<Server> {
+pub(crate) fn spawn_mariadb(directory: &Path, configure: impl FnOnce(&mut Command)) -> Option<Server> {
     let account = Account::current();
     let socket = directory.join("sock");
     let mut mariadbd = account.supervised(&which("mariadbd")?, "KILL", directory);
@@ -251,7 +258,7 @@ fn id(arguments: &[&str]) -> Option<String> {
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-pub(super) fn run(command: &mut Command) {
+pub(crate) fn run(command: &mut Command) {
     let output = command.output().unwrap();
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
 }

@@ -6,16 +6,16 @@ use fred::interfaces::ClientLike;
 use fred::types::{ClusterHash, CustomCommand, Value};
 use leasehold_fencing::{FenceError, FencedCommand, FencedStore, RedisClaim, RedisFence, Token};
 
-use super::redis::TIMEOUT;
-use super::test_store::TestStore;
+use crate::redis::TIMEOUT;
+use crate::test_store::TestStore;
 
-pub(crate) struct RedisStore {
+pub struct RedisStore {
     client: Client,
     fence: RedisFence,
 }
 
 impl RedisStore {
-    pub(crate) fn new(client: Client, scope: &str) -> Self {
+    pub fn new(client: Client, scope: &str) -> Self {
         Self { fence: RedisFence::new(client.clone(), scope).timeout(TIMEOUT), client }
     }
 

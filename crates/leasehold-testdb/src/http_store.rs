@@ -14,18 +14,18 @@ use leasehold_fencing::{FenceError, FencedStore, Gate, Mark, Token};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::test_store::TestStore;
+use crate::test_store::TestStore;
 
 type Values = Arc<Mutex<HashMap<String, Vec<u8>>>>;
 
 /// The service and a client for it.
-pub(crate) struct HttpStore {
+pub struct HttpStore {
     values: Values,
     address: String,
 }
 
 impl HttpStore {
-    pub(crate) async fn new(scope: &str) -> Self {
+    pub async fn new(scope: &str) -> Self {
         let values = Values::default();
         let app = Router::new()
             .route("/value", get(read).put(write))
@@ -76,7 +76,7 @@ fn parse_error(token: &Token, response: &[u8]) -> StoreError {
 }
 
 /// Sends one request on a new connection. Returns the status, the response head and the body.
-pub(crate) async fn send_request(
+pub async fn send_request(
     address: &str,
     method: &str,
     path: &str,

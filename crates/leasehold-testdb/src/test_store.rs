@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use leasehold_fencing::FencedStore;
 
 /// A store that can also be accessed without the fence, to show that a test detects lost writes.
-pub(crate) trait TestStore: FencedStore {
+pub trait TestStore: FencedStore {
     /// Reads the value, bypassing the fence.
     async fn read_unfenced(&self, resource: &str) -> Option<Vec<u8>>;
 
@@ -15,7 +15,7 @@ pub(crate) trait TestStore: FencedStore {
 
 /// Hex-encodes a resource name. No database folds or trims the result, so tests see only how the fence
 /// treats names.
-pub(crate) fn key(resource: &str) -> String {
+pub fn key(resource: &str) -> String {
     resource.bytes().fold(String::new(), |mut hex, byte| {
         let _infallible = write!(hex, "{byte:02x}");
         hex

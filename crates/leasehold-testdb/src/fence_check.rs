@@ -7,13 +7,12 @@ use sqlx::{
 };
 use sqlx::{query, query_scalar};
 
-use super::test_store::key;
+use crate::test_store::key;
 
-pub(crate) const LEVELS: [&str; 4] =
-    ["READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"];
+pub const LEVELS: [&str; 4] = ["READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"];
 
 /// Runs the block with a pool for a new database on PostgreSQL, MariaDB and MySQL.
-#[allow(unused_macros, reason = "not every test target uses it")]
+#[macro_export]
 macro_rules! on_each_server {
     (|$pool:ident| $body:block) => {
         if let Some(($pool, _database)) = databases::postgres().await {
@@ -26,14 +25,13 @@ macro_rules! on_each_server {
         }
     };
 }
-#[allow(unused_imports, reason = "not every test target uses it")]
-pub(crate) use on_each_server;
+pub use on_each_server;
 
-pub(crate) fn sqlstate(error: &Error) -> String {
+pub fn sqlstate(error: &Error) -> String {
     error.as_database_error().and_then(DatabaseError::code).unwrap_or_default().into_owned()
 }
 
-pub(crate) trait FenceCheck {
+pub trait FenceCheck {
     async fn fence_check_text(&mut self, text: Option<&str>) -> Result<(), Error>;
 
     /// Keeps the tokens in the given order.
@@ -55,7 +53,7 @@ impl FenceCheck for MySqlConnection {
     }
 }
 
-pub(crate) trait BeginAt<DB: Database> {
+pub trait BeginAt<DB: Database> {
     async fn begin_at(&self, level: &str) -> Transaction<'static, DB>;
 }
 
@@ -74,9 +72,9 @@ impl BeginAt<MySql> for Pool<MySql> {
 }
 
 /// A store whose transactions run at `level` and start with `fence_check`. It uses the table of the other SQL stores.
-pub(crate) struct FunctionStore<DB: Database> {
-    pub(crate) pool: Pool<DB>,
-    pub(crate) level: &'static str,
+pub struct FunctionStore<DB: Database> {
+    pub pool: Pool<DB>,
+    pub level: &'static str,
 }
 
 macro_rules! function_store {

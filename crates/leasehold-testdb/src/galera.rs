@@ -3,22 +3,22 @@
 use std::path::Path;
 use std::process::Command;
 
-use leasehold_testkit::free_port;
+use leasehold_testkit::{free_port, skip_missing};
 
-use super::server::{Server, install_mariadb, run, skip, spawn_mariadb};
-use super::tokens::unique_name;
+use crate::server::{Server, install_mariadb, run, spawn_mariadb};
+use crate::tokens::unique_name;
 
 const PROVIDERS: [&str; 2] = ["/usr/lib/galera/libgalera_smm.so", "/usr/lib64/galera-4/libgalera_smm.so"];
 
 /// Starts both nodes, or prints a notice and returns `None`. The second may still be joining.
-pub(crate) fn start() -> Option<[Server; 2]> {
+pub fn start() -> Option<[Server; 2]> {
     let [first, second] = [(); 2].map(|()| std::env::temp_dir().join(unique_name("leasehold")));
     let provider = PROVIDERS.into_iter().find(|path| Path::new(path).exists());
     let Some(provider) = provider.filter(|_| install_mariadb(&first).is_some()) else {
-        skip("MariaDB or Galera is not installed");
+        skip_missing("Galera is missing; install the packages `mariadb-server` and `galera-4`");
         return None;
     };
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stores/support/wsrep_sst_empty.sh");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/src/wsrep_sst_empty.sh");
     std::fs::copy(script, first.join("wsrep_sst_empty")).unwrap();
     let path = format!("{}:{}", first.display(), std::env::var("PATH").unwrap());
     let node = |directory: &Path, peer: Option<&str>| {

@@ -3,11 +3,11 @@
 use leasehold_fencing::{FenceError, FencedStore, MySqlFence, PgFence, SqlClaim, SqliteFence, Token};
 use sqlx::{Error, MySql, MySqlPool, PgPool, Postgres, Sqlite, SqlitePool, query, query_scalar};
 
-use super::test_store::{TestStore, key};
+use crate::test_store::{TestStore, key};
 
 macro_rules! sql_store {
     ($store:ident, $database:ty, $pool:ty, $fence:ty, $table:literal, $read:literal, $write:literal) => {
-        pub(crate) struct $store {
+        pub struct $store {
             pool: $pool,
             fence: $fence,
             scope: String,
@@ -15,13 +15,13 @@ macro_rules! sql_store {
         }
 
         impl $store {
-            pub(crate) async fn new(pool: $pool, scope: &str) -> Self {
+            pub async fn new(pool: $pool, scope: &str) -> Self {
                 query($table).execute(&pool).await.unwrap();
                 Self { pool, fence: <$fence>::new(scope), scope: scope.into(), without_cache: false }
             }
 
             /// Uses a new fence for every claim, as after a process restart.
-            pub(crate) fn without_cache(mut self) -> Self {
+            pub fn without_cache(mut self) -> Self {
                 self.without_cache = true;
                 self
             }

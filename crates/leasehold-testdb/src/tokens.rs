@@ -4,12 +4,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use leasehold_fencing::Token;
 
-pub(crate) fn token(resource: &str, sequence: u64, holder: u8) -> Token {
+pub fn token(resource: &str, sequence: u64, holder: u8) -> Token {
     Token::new(resource, sequence, [holder; 16]).unwrap()
 }
 
 /// Returns a name that no other test in this run uses, because tests share servers.
-pub(crate) fn unique_name(prefix: &str) -> String {
+pub fn unique_name(prefix: &str) -> String {
     static NEXT: AtomicU64 = AtomicU64::new(0);
     format!("{prefix}-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed))
 }

@@ -3,9 +3,9 @@
 use leasehold_fencing::Token;
 use sqlx::{AssertSqlSafe, Database, MySql, Pool, Postgres, Row as _, Transaction, raw_sql};
 
-use super::test_store::key;
+use crate::test_store::key;
 
-pub(crate) trait Released<DB: Database> {
+pub trait Released<DB: Database> {
     /// Raises the mark in a transaction of its own, unless the mark or the floor is at least as high.
     async fn released_claim(&self, token: &Token);
 

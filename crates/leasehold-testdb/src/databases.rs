@@ -10,12 +10,12 @@ use sqlx::postgres::PgPoolOptions;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous};
 use sqlx::{AssertSqlSafe, MySqlPool, PgPool, Row as _, SqlitePool, query, query_scalar, raw_sql};
 
-use super::server::{MARIADB, MYSQL, POSTGRES, Server};
-use super::tokens::unique_name;
+use crate::server::{MARIADB, MYSQL, POSTGRES, Server};
+use crate::tokens::unique_name;
 
 /// Keeps the database's server running, or deletes its file when dropped.
 #[derive(Debug)]
-pub(crate) struct DatabaseGuard {
+pub struct DatabaseGuard {
     _server: Option<Arc<Server>>,
     file: Option<std::path::PathBuf>,
 }
@@ -35,12 +35,12 @@ const REGISTER: &str = "CREATE TABLE IF NOT EXISTS register (name VARCHAR(400) P
 const APPENDED: &str =
     "CREATE TABLE IF NOT EXISTS appended (name VARCHAR(400), seq INTEGER, PRIMARY KEY (name, seq))";
 
-pub(crate) async fn postgres() -> Option<(PgPool, DatabaseGuard)> {
+pub async fn postgres() -> Option<(PgPool, DatabaseGuard)> {
     Some(postgres_on(POSTGRES.get()?).await)
 }
 
 /// Starts a server that is not shared, so the test can crash it.
-pub(crate) async fn dedicated_postgres() -> Option<(PgPool, DatabaseGuard)> {
+pub async fn dedicated_postgres() -> Option<(PgPool, DatabaseGuard)> {
     Some(postgres_on(POSTGRES.start()?).await)
 }
 
@@ -64,7 +64,7 @@ async fn postgres_on(server: Arc<Server>) -> (PgPool, DatabaseGuard) {
 }
 
 /// Creates a role, runs `setup` with `{role}` replaced by its name, and connects as that role.
-pub(crate) async fn connect_as_new_role(admin: &PgPool, setup: &str) -> PgPool {
+pub async fn connect_as_new_role(admin: &PgPool, setup: &str) -> PgPool {
     let role = unique_name("role").replace('-', "_");
     let setup = format!("CREATE ROLE {role} LOGIN; {}", setup.replace("{role}", &role));
     raw_sql(AssertSqlSafe(setup)).execute(admin).await.unwrap();
@@ -72,7 +72,7 @@ pub(crate) async fn connect_as_new_role(admin: &PgPool, setup: &str) -> PgPool {
 }
 
 /// Waits until a session of the pool's database waits for a lock.
-pub(crate) async fn wait_until_blocked(pool: &PgPool) {
+pub async fn wait_until_blocked(pool: &PgPool) {
     let blocked = "SELECT EXISTS (SELECT FROM pg_stat_activity \
                    WHERE datname = current_database() AND cardinality(pg_blocking_pids(pid)) > 0)";
     let is_blocked = async || query_scalar(blocked).fetch_one(pool).await.unwrap();
@@ -80,7 +80,7 @@ pub(crate) async fn wait_until_blocked(pool: &PgPool) {
 }
 
 /// Like [`wait_until_blocked`], for a test that runs on each server.
-pub(crate) trait WaitUntilBlocked {
+pub trait WaitUntilBlocked {
     async fn wait_until_blocked(&self);
 }
 
@@ -104,12 +104,12 @@ impl WaitUntilBlocked for MySqlPool {
 }
 
 /// Creates a database in MariaDB.
-pub(crate) async fn mysql() -> Option<(MySqlPool, DatabaseGuard)> {
+pub async fn mysql() -> Option<(MySqlPool, DatabaseGuard)> {
     Some(mysql_on(MARIADB.get()?).await)
 }
 
 /// Creates a database in each of MariaDB and MySQL, if it is installed.
-pub(crate) async fn mariadb_and_mysql() -> Vec<(MySqlPool, DatabaseGuard)> {
+pub async fn mariadb_and_mysql() -> Vec<(MySqlPool, DatabaseGuard)> {
     let mut databases = Vec::new();
     for server in [MARIADB.get(), MYSQL.get()].into_iter().flatten() {
         databases.push(mysql_on(server).await);
@@ -117,7 +117,7 @@ pub(crate) async fn mariadb_and_mysql() -> Vec<(MySqlPool, DatabaseGuard)> {
     databases
 }
 
-pub(crate) async fn mysql_on(server: Arc<Server>) -> (MySqlPool, DatabaseGuard) {
+pub async fn mysql_on(server: Arc<Server>) -> (MySqlPool, DatabaseGuard) {
     let options = MySqlPoolOptions::new().max_connections(12).acquire_timeout(Duration::from_secs(20));
     let admin = options.clone().connect(&server.url).await.unwrap();
     let name = unique_name("db").replace('-', "_");
@@ -137,7 +137,7 @@ pub(crate) async fn mysql_on(server: Arc<Server>) -> (MySqlPool, DatabaseGuard) 
     (pool, DatabaseGuard { _server: Some(server), file: None })
 }
 
-pub(crate) async fn sqlite() -> Option<(SqlitePool, DatabaseGuard)> {
+pub async fn sqlite() -> Option<(SqlitePool, DatabaseGuard)> {
     let file = std::env::temp_dir().join(format!("{}.sqlite", unique_name("leasehold")));
     let connect = SqliteConnectOptions::new()
         .filename(&file)
