@@ -14,3 +14,11 @@ fn round_trips_within_the_size_limit() {
         assert_eq!(parse(malformed).0, None, "{malformed}");
     }
 }
+
+#[test]
+fn a_long_host_name_loses_its_middle() {
+    let pod = "billing-reports-worker-7d9c6b5f4d-x2k8p";
+    assert_eq!(shorten(pod, pod.len()), pod);
+    assert_eq!(shorten(pod, 22), "billing-re..5f4d-x2k8p");
+    assert_eq!(shorten("一二三四五六七八九十", 19), "一二..八九十");
+}
