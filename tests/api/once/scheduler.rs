@@ -376,3 +376,17 @@ async fn shutdown_reaches_the_work_of_a_spawned_loop_with_any_usual_error_type()
     check!(run, Box::<dyn std::error::Error>::from("shut down"));
     check!(run_mut, Box::<dyn std::error::Error + Send + Sync>::from("shut down"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_last_of_several_attempts_advises_a_delay_if_there_is_none() {
+    let log = Log::capture();
+    let three = hourly().attempts(3).unwrap();
+    for slot in [hourly(), three.clone().retry_after(MINUTE).unwrap(), three] {
+        assert_eq!(log.containing("retry_after"), [""; 0]);
+        let replica = Runs::default().replica(scheduler(&Store::new().client(), &slot), Duration::ZERO, 3);
+        sleep(HOUR).await;
+        replica.stop().await;
+    }
+    let advice = log.containing("retry_after");
+    assert!(advice.len() == 1 && advice[0].contains("attempt 3 of report"), "{advice:?}");
+}

@@ -9,6 +9,7 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 
 use crate::acquire::CONNECT_RETRY_DELAY;
+use crate::args::Retries;
 use crate::log::SCHEDULE;
 use crate::signals::{Signals, next_fatal};
 
@@ -23,6 +24,8 @@ pub(super) struct Attempt {
     schedule: Option<Box<(Scheduler, UnixStream)>>,
     /// The reason and exit code of a failure that did not reach the server.
     unrecorded: Option<(String, Option<i32>)>,
+    /// What the warning about a failure adds after the reason.
+    advice: &'static str,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -40,7 +43,17 @@ impl Attempt {
         started: SlotAttempt,
         schedule: Option<(Scheduler, UnixStream)>,
     ) -> Self {
-        Self { slot, started, schedule: schedule.map(Box::new), unrecorded: None }
+        Self { slot, started, schedule: schedule.map(Box::new), unrecorded: None, advice: "" }
+    }
+
+    /// Makes a failure advise `--retry-after`, if this is the last of several attempts and that option is not set.
+    pub(super) fn with_retry_advice(mut self, retries: &Retries) -> Self {
+        let number = self.started.number();
+        if number > 1 && retries.attempts == Some(number) && retries.retry_after.is_none() {
+            self.advice =
+                "; all attempts ran without a delay between them, so set --retry-after to outlast an outage";
+        }
+        self
     }
 
     pub(super) fn describe(&self, name: &str) -> String {
@@ -68,7 +81,7 @@ impl Attempt {
     /// Logs and records why the job failed. Without that record, the attempt still counts as failed.
     pub(super) async fn fail(&mut self, name: &str, reason: &str, exit_code: Option<u8>, signals: &Signals) {
         // cron mails a job's output, but ignores its exit code.
-        warn!(target: SCHEDULE, lock = name, "{} failed: {reason}", self.describe(name));
+        warn!(target: SCHEDULE, lock = name, "{} failed: {reason}{}", self.describe(name), self.advice);
         let exit_code = exit_code.map(i32::from);
         let cause = tokio::select! {
             recorded = self.slot.record_failure(&self.started, reason, exit_code) => match recorded {

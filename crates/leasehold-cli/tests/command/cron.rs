@@ -218,3 +218,22 @@ async fn only_a_job_with_a_record_catches_up() {
     let job = calendar.job("report").await;
     assert_eq!((&job["state"], &job["missed"]["count"]), (&"ok".into(), &2.into()));
 }
+
+#[tokio::test]
+async fn the_last_of_several_attempts_advises_a_delay_if_there_is_none() {
+    let cases = [
+        (&["--attempts=2"][..], 2, 1),
+        (&["--attempts=2", "--retry-after=1ms"], 2, 0),
+        (&["--attempts=1"], 1, 0),
+    ];
+    for (options, last, expected) in cases {
+        let server = Server::start().await;
+        let mut cron = every_second(&server, &[&["-q"], options].concat(), "false").spawn().unwrap();
+        let mut log = read_until(&mut cron.stderr, &format!("attempt {last} of")).await;
+        log += &stop(cron).await.err;
+        for line in log.lines() {
+            let expected = if line.contains(&format!("attempt {last} of")) { expected } else { 0 };
+            assert_eq!(line.matches("set --retry-after").count(), expected, "{options:?}: {log}");
+        }
+    }
+}

@@ -71,6 +71,11 @@ impl Planner {
         Self { lock, max_lateness, slot, schedule, poll_interval, due: None, pause: None }
     }
 
+    /// Returns `true` if attempt `number` is the last of several that have no delay between them.
+    pub(super) fn is_last_without_delay(&self, number: u32) -> bool {
+        number > 1 && number == self.slot.rules.attempts && self.slot.rules.retry_after.is_zero()
+    }
+
     /// Reads the job's state and the server's time, and returns what the loop does next. The first call registers the
     /// schedule.
     ///

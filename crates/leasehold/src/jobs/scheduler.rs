@@ -137,7 +137,8 @@ impl Scheduler {
     }
 
     /// Like [`run`](Self::run), for an async closure that changes what it captures. [`Election::run_mut`] explains how
-    /// to use one in a spawned task.
+    /// to use one in a spawned task. A `move` closure changes its own copy of a value, so share one that you read
+    /// elsewhere, for example in an `Arc<AtomicU64>`.
     ///
     /// [`Election::run_mut`]: crate::Election::run_mut
     ///
@@ -198,8 +199,14 @@ impl Scheduler {
 
     /// Logs a run that did not end well.
     pub(crate) fn report(&self, attempt: &SlotAttempt, result: Result<Once<(), String>, Error>) {
+        let number = attempt.number();
+        let advice = if self.planner.is_last_without_delay(number) {
+            "; all attempts ran without a delay between them, so set `Slot::retry_after` to outlast an outage"
+        } else {
+            ""
+        };
         let problem = match result {
-            Ok(Once::Failed(error)) => format!("failed: {error:?}"),
+            Ok(Once::Failed(error)) => format!("failed: {error:?}{advice}"),
             // The work returned `Ok` after it was asked to stop, which is recorded as a failure.
             Ok(Once::Ran(Ran { record: Err(error), .. })) if error.kind() == ErrorKind::Stopped => {
                 format!("failed: {error}")
@@ -209,10 +216,9 @@ impl Scheduler {
             }
             Ok(_) => return,
             // The hold ended before the work completed.
-            Err(error) => format!("was stopped: {error}"),
+            Err(error) => format!("was stopped: {error}{advice}"),
         };
         let name = self.planner.lock.name();
-        let number = attempt.number();
         warn!(target: SCHEDULE_LOG, lock = name, "attempt {number} of {} for {} {problem}", name.escape_debug(), attempt.slot());
     }
 
