@@ -35,6 +35,9 @@ async fn serve(
         .route("/readyz", get(ready))
         .with_state(client.clone());
     let election = client.election("lock:outbox")?;
+    // In its own task, the server keeps serving while the leader computes. With one CPU, all spawned tasks share one
+    // thread, so see also "CPU-bound work" in the manual.
+    let server = tokio::spawn(axum::serve(listener, app).with_graceful_shutdown(shutdown).into_future());
     let lead = async {
         // `run` outlasts outages and lost terms. It fails if the server refuses, for example because it is full.
         while let Err(error) = election.run(address, send_outbox).await {
@@ -44,7 +47,7 @@ async fn serve(
     };
     // A scheduler does not belong in this `select!`, which would drop its current run. See "Scheduled jobs" in the manual.
     tokio::select! {
-        served = axum::serve(listener, app).with_graceful_shutdown(shutdown) => served?,
+        served = server => served??,
         () = lead => {}
     }
     // `select!` has dropped the leader's work. This waits for orders whose callers have gone, and frees all locks.

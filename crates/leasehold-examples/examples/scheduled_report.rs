@@ -21,11 +21,12 @@ const JOB: &str = "lock:scheduled-report";
 /// Every instance runs this until `shutdown` completes.
 async fn serve(url: &str, name: &str, shutdown: impl Future) -> Result<()> {
     let client = Client::builder(url).label(name).connect_lazy()?;
-    // DEMO ONLY: the schedule and the lease are short. A nightly report would use `0 2 * * *` and the default lease.
+    // DEMO ONLY: the schedule, the lease and the delay between attempts are short. A nightly report would use
+    // `0 2 * * *`, the default lease and a delay of several minutes.
     let schedule = Schedule::new("*/4 * * * * *", "Europe/Berlin")?;
     let lock = client.lock(JOB)?.renewed(Duration::from_secs(1))?.max_hold(Duration::from_secs(60))?;
     // A crash uses an attempt, so another instance takes over only if there are more.
-    let slot = Slot::cron(schedule).attempts(3)?;
+    let slot = Slot::cron(schedule).attempts(3)?.retry_after(Duration::from_millis(100))?;
     Ok(lock.scheduler(slot)?.run(shutdown, write_report).await?)
 }
 

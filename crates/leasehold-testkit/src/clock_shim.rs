@@ -36,7 +36,7 @@ impl ClockShim {
             .current_dir(dir.path())
             .stdin(Stdio::null())
             .output()
-            .map_err(|error| Error::new(format!("cannot run cc: {error}")))?;
+            .map_err(|error| Error::new(format!("cannot run cc: {error}; install a C compiler")))?;
         if !output.status.success() {
             return Err(Error::new(format!("cc failed: {}", String::from_utf8_lossy(&output.stderr))));
         }

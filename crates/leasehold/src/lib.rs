@@ -230,10 +230,4 @@ mod pages {
 
     #[doc = include_str!("../../../docs/reference/tokens.md")]
     mod tokens {}
-
-    /// ```
-    #[doc = include_str!("../../../docs/examples/axum_service.rs")]
-    #[doc = include_str!("../../../tests/pages/axum_service.rs")]
-    /// ```
-    mod axum_service {}
 }

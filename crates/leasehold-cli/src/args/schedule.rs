@@ -25,7 +25,9 @@ pub(crate) struct SlotOptions {
     ///
     /// The job runs for the latest occurrence by the server's clock. If the next occurrence is at most 30s and at most
     /// a quarter of the interval away, the command counts as started early, and runs the job for that one instead.
-    /// [default: always run]
+    ///
+    /// If you move a job from 02:00 to 04:00 between these times, it runs twice that day. If you do so before 02:00, it
+    /// is reported as overdue until 04:00. [default: always run]
     #[arg(long, value_name = "EXPRESSION", group = "occasion", help_heading = HEADING)]
     pub(crate) cron: Option<String>,
 
@@ -77,8 +79,8 @@ pub(crate) struct SlotOptions {
 pub(crate) struct Retries {
     /// How many times the job may start in one slot
     ///
-    /// The attempts of all machines count together, and so does one that crashes. [default: 1 for a cron schedule,
-    /// otherwise no limit]
+    /// The attempts of all machines count together, and so does one that crashes. A machine that lacks the program
+    /// records a failure, but uses no attempt. [default: 1 for a cron schedule, otherwise no limit]
     #[arg(long, value_name = "N", value_parser = parse_attempts, help_heading = HEADING)]
     pub(crate) attempts: Option<u32>,
 

@@ -1,6 +1,6 @@
 //! A blocking API, for programs that do not use async. Requires the `blocking` feature.
 //!
-//! The types have the same names, methods and behaviour as those in the crate root, and use the same locks.
+//! The types have the same names and behaviour as those in the crate root, and use the same locks.
 //! Each call blocks the calling thread, and the background thread does the I/O. No tokio runtime is needed.
 //!
 //! ```no_run
@@ -20,6 +20,7 @@
 //!
 //! # Differences from the async API
 //!
+//! - **Some methods are missing**, such as `run_spawned` and `redis_fence`, which need a runtime.
 //! - **Dropping a [`Guard`] waits for the release**, for at most 2 s. Otherwise a program without a runtime
 //!   could exit before the release is sent.
 //! - **[`Lock::run`] cannot interrupt its work.** The work should check [`Held::is_held`] between steps. If the

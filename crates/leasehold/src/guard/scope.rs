@@ -38,7 +38,8 @@ impl Held {
     /// permit run at a time. A call inside the work of another call re-enters at once.
     ///
     /// Such calls can also deadlock as they do outside a scope, for example if they nest two locks in opposite orders.
-    /// A call that is no longer polled, as in a buffered stream, still gets its turn and keeps it. The client logs a
+    /// A call that is no longer polled, as in a buffered stream, still gets its turn and keeps it. Calling `run`
+    /// for the same lock while you consume such a stream is therefore a deadlock. The client logs a
     /// warning when another call has waited 10 s for its turn.
     ///
     /// `acquire` always re-enters at once, because the client cannot tell whether two guards are nested or concurrent.

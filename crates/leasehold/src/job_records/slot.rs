@@ -79,6 +79,9 @@ impl Slot {
     /// week on Thursday. A call uses the period in which it first reaches the server, even if it then waits or works
     /// into the next one. The record of a success is kept for a day after the period ends.
     ///
+    /// Use it only for work that may start at any time within the period. If a timer fires near the boundary, two of its
+    /// starts can fall into one period, and the second is skipped. A scheduler does not accept this kind of slot.
+    ///
     /// A machine whose clock is ahead of the server's can start a scheduled job before its period begins. For a job
     /// that starts at a time of day, use `Slot::cron` from the `schedule` feature.
     ///
@@ -130,6 +133,8 @@ impl Slot {
     ///
     /// An attempt counts before the work starts, so a crash uses one. When all have failed, callers get
     /// [`ErrorKind::Exhausted`](crate::ErrorKind::Exhausted). Each caller applies its own limit to the shared count.
+    ///
+    /// With several attempts, also set [`retry_after`](Self::retry_after), or one short outage can use them all.
     ///
     /// # Errors
     ///

@@ -20,6 +20,8 @@ const PAGES_WITH_OWN_PROJECT: [&str; 6] = [
 pub(crate) struct Example {
     pub(crate) line: usize,
     pub(crate) code: String,
+    /// The example is a whole program of the manual, and no doctest runs it.
+    pub(crate) is_program: bool,
 }
 
 /// Returns the examples in the file `source`, which is relative to `root`.
@@ -28,7 +30,9 @@ pub(crate) fn examples(root: &Path, source: &str) -> Result<Vec<Example>> {
     match path.extension().and_then(|extension| extension.to_str()) {
         Some("md") => code_blocks(source, fs::read_to_string(&path)?.lines()),
         Some("rs") if source.starts_with("docs/") => {
-            Ok(vec![Example { line: 1, code: fs::read_to_string(&path)? }])
+            let code = fs::read_to_string(&path)?;
+            let is_program = code.contains("fn start()") || code.contains("fn main()");
+            Ok(vec![Example { line: 1, code, is_program }])
         }
         Some("rs") => {
             // The examples include a file of their own package.
@@ -60,7 +64,8 @@ fn code_blocks<'a>(source: &str, lines: impl Iterator<Item = &'a str>) -> Result
         }
         // As in rustdoc, a block without a language is Rust.
         if tags.iter().all(|tag| matches!(*tag, "" | "rust" | "no_run" | "should_panic")) {
-            examples.push(Example { line, code });
+            let is_program = tags.contains(&"no_run") && !source.contains("/src/");
+            examples.push(Example { line, code, is_program });
         }
     }
     Ok(examples)

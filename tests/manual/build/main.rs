@@ -1,6 +1,9 @@
-//! Writes the examples of the documentation to `OUT_DIR`, with a call of `tokio::spawn` for each async function.
+//! Writes the examples of the documentation to `OUT_DIR`: all with a call of `tokio::spawn` for each async function,
+//! and the whole programs also in a form that the tests can run.
 
+mod adaptations;
 mod extract;
+mod programs;
 mod spawn;
 
 use std::error::Error;
@@ -16,8 +19,12 @@ fn main() -> Result<()> {
     let out = PathBuf::from(env::var("OUT_DIR")?);
     let mut modules = Vec::new();
     let mut spawned = Vec::new();
+    let mut programs = programs::Programs::default();
     for source in sources(&root)? {
         for example in extract::examples(&root, &source)? {
+            if example.is_program {
+                programs.add(&source, &example, &out)?;
+            }
             let place = format!("{source}:{}", example.line);
             let (code, functions) =
                 spawn::add_spawn_calls(&example.code).map_err(|error| format!("{place}: {error}"))?;
@@ -32,6 +39,7 @@ fn main() -> Result<()> {
             spawned.extend(functions.iter().map(|function| quote!((#source, #function))));
         }
     }
+    programs.write(&out)?;
     let index = quote! {
         #(#modules)*
         pub const SPAWNED: &[(&str, &str)] = &[#(#spawned),*];

@@ -1,0 +1,76 @@
+//! A process that runs a program of the manual.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+use leasehold_testkit::{eventually, free_port};
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::process::{Child, Command};
+
+use crate::{TIMEOUT, in_time};
+
+/// Dropping it kills the process.
+pub(crate) struct Instance {
+    child: Child,
+    /// The file that receives standard output and standard error.
+    log: PathBuf,
+    /// Where the program's web server listens, if it has one.
+    address: String,
+}
+
+impl Instance {
+    pub(crate) fn spawn(command: &mut Command, directory: &Path) -> Self {
+        let port = free_port();
+        let address = format!("127.0.0.1:{port}");
+        let log = directory.join(format!("{port}.log"));
+        let file = File::create(&log).unwrap();
+        command.stdout(file.try_clone().unwrap()).stderr(file);
+        command.env("HTTP_ADDRESS", &address).current_dir(directory).kill_on_drop(true);
+        Self { child: command.spawn().unwrap(), log, address }
+    }
+
+    pub(crate) fn id(&self) -> u32 {
+        self.child.id().unwrap()
+    }
+
+    pub(crate) fn terminate(&self) {
+        kill_process(Pid::from_raw(self.id().cast_signed()).unwrap(), Signal::TERM).unwrap();
+    }
+
+    /// Waits for the exit. Returns the output, as an error unless the exit code is 0.
+    pub(crate) async fn exited(mut self) -> Result<String, String> {
+        let status = in_time("the program exits", self.child.wait()).await.unwrap();
+        if status.success() { Ok(self.output()) } else { Err(format!("{status}: {}", self.output())) }
+    }
+
+    fn output(&self) -> String {
+        fs::read_to_string(&self.log).unwrap_or_default()
+    }
+
+    /// Sends a request such as `GET /path`, once the server listens. Dropping the future disconnects.
+    pub(crate) async fn status_of(&self, request: &str) -> u16 {
+        eventually("the server listens", TIMEOUT, async || self.is_listening().await).await;
+        let mut connection = TcpStream::connect(&self.address).await.unwrap();
+        connection.write_all(format!("{request} HTTP/1.0\r\n\r\n").as_bytes()).await.unwrap();
+        let mut reply = String::new();
+        in_time("the web server replies", connection.read_to_string(&mut reply)).await.unwrap();
+        reply.split(' ').nth(1).expect("the server has sent no reply").parse().unwrap()
+    }
+
+    pub(crate) async fn stopped_listening(&self) {
+        eventually("the server stops listening", TIMEOUT, async || !self.is_listening().await).await;
+    }
+
+    async fn is_listening(&self) -> bool {
+        TcpStream::connect(&self.address).await.is_ok()
+    }
+}
+
+impl Drop for Instance {
+    fn drop(&mut self) {
+        // The harness shows this if the test fails.
+        println!("output of the instance at {}:\n{}", self.address, self.output());
+    }
+}

@@ -1,0 +1,96 @@
+//! The services that take a lock per order.
+
+use leasehold::Guard;
+use leasehold_testkit::eventually;
+
+use crate::instance::Instance;
+use crate::setup::Setup;
+use crate::{Program, QUIET_TIME, TIMEOUT};
+
+const SERVICES: [Program; 2] = [Program::Handlers, Program::AxumService];
+const SHIP: &str = "POST /orders/7/ship";
+
+/// Starts a service that cannot become the leader until the guard is dropped.
+async fn start(program: Program) -> (Setup, Instance, Guard) {
+    let mut setup = Setup::new().await;
+    setup.set("POD_IP", "127.0.0.1");
+    setup.set("TOKIO_WORKER_THREADS", "1");
+    let leader = setup.hold("lock:outbox").await;
+    let service = setup.start(program);
+    (setup, service, leader)
+}
+
+/// Repeats a request while it gets the status 503, which a late reply of Redis causes on a busy machine.
+async fn status_when_available(service: &Instance, request: &str) -> u16 {
+    let mut status = 0;
+    let is_available = async || {
+        status = service.status_of(request).await;
+        status != 503
+    };
+    eventually("the service is available", TIMEOUT, is_available).await;
+    status
+}
+
+#[tokio::test]
+async fn the_status_shows_a_shipped_order_a_busy_one_a_failure_and_an_outage() {
+    for program in SERVICES {
+        let (setup, service, _leader) = start(program).await;
+        let (status, ()) = tokio::join!(status_when_available(&service, SHIP), async {
+            let shipping = setup.work.started("order 7").await;
+            assert_eq!(status_when_available(&service, SHIP).await, 409, "{program:?}");
+            shipping.succeed().await;
+        });
+        assert_eq!(status, 204, "{program:?}");
+
+        let failure = async { setup.work.started("order 7").await.fail().await };
+        assert_eq!(tokio::join!(status_when_available(&service, SHIP), failure).0, 500, "{program:?}");
+
+        setup.server.kill().await;
+        assert_eq!(service.status_of(SHIP).await, 503, "{program:?}");
+    }
+}
+
+#[tokio::test]
+async fn an_order_whose_caller_has_gone_finishes_under_its_lock_after_term() {
+    for program in SERVICES {
+        let (setup, service, _leader) = start(program).await;
+        // The start of the work drops the request, which disconnects.
+        let shipping = tokio::select! {
+            shipping = setup.work.started("order 7") => shipping,
+            status = status_when_available(&service, SHIP) => panic!("{program:?} replied with {status}"),
+        };
+        service.terminate();
+        service.stopped_listening().await;
+        tokio::time::sleep(QUIET_TIME).await;
+        assert!(!setup.is_free("lock:orders:7").await, "{program:?}");
+
+        shipping.succeed().await;
+        assert!(service.exited().await.unwrap().contains("shipping order 7"), "{program:?}");
+        assert!(setup.is_free("lock:orders:7").await, "{program:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_leader_that_computes_serves_requests_and_resigns_after_term() {
+    let (setup, service, former_leader) = start(Program::AxumService).await;
+    drop(former_leader);
+    let mut outbox = setup.work.started("outbox").await;
+    let leader = setup.client.election("lock:outbox").unwrap().leader().await.unwrap();
+    assert_eq!(leader.unwrap().value(), "127.0.0.1:8080");
+
+    outbox.compute().await;
+    assert_eq!(status_when_available(&service, "GET /readyz").await, 200);
+    service.terminate();
+    service.stopped_listening().await;
+    outbox.succeed().await;
+    service.exited().await.unwrap();
+    assert!(setup.is_free("lock:outbox").await);
+}
+
+#[tokio::test]
+async fn the_readiness_probe_fails_during_an_outage() {
+    let (setup, service, _leader) = start(Program::AxumService).await;
+    assert_eq!(status_when_available(&service, "GET /readyz").await, 200);
+    setup.server.kill().await;
+    assert_eq!(service.status_of("GET /readyz").await, 503);
+}

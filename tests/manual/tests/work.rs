@@ -1,0 +1,61 @@
+//! Controls the placeholder for the user's work, which connects to the test whenever it starts.
+
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::timeout;
+
+use crate::{QUIET_TIME, in_time};
+
+pub(crate) struct Work(TcpListener);
+
+impl Work {
+    pub(crate) async fn listen() -> Self {
+        Self(TcpListener::bind("127.0.0.1:0").await.unwrap())
+    }
+
+    pub(crate) fn address(&self) -> String {
+        self.0.local_addr().unwrap().to_string()
+    }
+
+    /// Waits until any instance starts its work, and checks what it works on.
+    pub(crate) async fn started(&self, subject: &str) -> Run {
+        let (connection, _) = in_time("the work starts", self.0.accept()).await.unwrap();
+        let mut connection = BufReader::new(connection);
+        let mut line = String::new();
+        in_time("the work names its subject", connection.read_line(&mut line)).await.unwrap();
+        let (process, actual) = line.trim_end().split_once(' ').unwrap();
+        assert_eq!(actual, subject);
+        Run { process: process.parse().unwrap(), connection }
+    }
+
+    pub(crate) async fn assert_none_starts(&self) {
+        assert!(timeout(QUIET_TIME, self.0.accept()).await.is_err(), "the work has started once too often");
+    }
+}
+
+/// Work that has started, and awaits an instruction.
+pub(crate) struct Run {
+    pub(crate) process: u32,
+    connection: BufReader<TcpStream>,
+}
+
+impl Run {
+    /// Makes the work block its thread until the next instruction.
+    pub(crate) async fn compute(&mut self) {
+        self.instruct(b'c').await;
+    }
+
+    pub(crate) async fn succeed(mut self) {
+        self.instruct(b's').await;
+    }
+
+    pub(crate) async fn fail(mut self) {
+        self.instruct(b'f').await;
+    }
+
+    async fn instruct(&mut self, instruction: u8) {
+        self.connection.write_u8(instruction).await.unwrap();
+        let echo = in_time("the work continues", self.connection.read_u8()).await;
+        assert_eq!(echo.ok(), Some(instruction), "the program has dropped its work");
+    }
+}
