@@ -2700,3 +2700,6 @@ pub const FEATURES: &[&str] = &["leasehold-fencing/default", "leasehold-fencing/
 use leasehold_fencing::Transport as _;
 fn Client_redis_fence<'this>(this: &'this leasehold::Client, scope: impl std::convert::Into<std::sync::Arc<str>>) -> (std::result::Result<leasehold_fencing::RedisFence, leasehold::Error>,) { let exact = (<leasehold::Client>::redis_fence(this, scope),); exact }
 }
+pub mod v0_11_0 {
+pub const FEATURES: &[&str] = &["leasehold-fencing/default", "leasehold-fencing/http", "leasehold-fencing/issue", "leasehold-fencing/mysql", "leasehold-fencing/object-store", "leasehold-fencing/postgres", "leasehold-fencing/redis", "leasehold-fencing/serde", "leasehold-fencing/sqlite", "leasehold-fencing/tracing", "leasehold/blocking", "leasehold/default", "leasehold/memory", "leasehold/metrics", "leasehold/schedule", "leasehold/serde", "leasehold/tls", "leasehold/tls-aws-lc", "leasehold/tls-ring", "leasehold/unix-sockets"];
+}
