@@ -280,7 +280,7 @@ impl Backend for Quorum {
             tracks_changes: false,
             run_id: None,
             // A reply from one server says nothing about a majority.
-            answered_at: Moment::default(),
+            answered_at: None,
             overloaded_at: all.iter().filter_map(|status| status.overloaded_at).max(),
             // The time in which a majority replies.
             round_trip: all

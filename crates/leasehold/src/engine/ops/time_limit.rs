@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::base::Keys;
 use crate::engine::context::Context;
-use crate::engine::state::Unserved;
+use crate::engine::state::{LeaveCause, Unserved};
 
 /// The fixed part of the grace period. It covers a new connection, and the delays of a busy machine.
 const GRACE: Duration = Duration::from_millis(500);
@@ -73,12 +73,12 @@ impl TimeLimit {
         self.0.is_some_and(|limit| Instant::now() >= limit)
     }
 
-    /// Describes a call with this limit that leaves a queue now.
-    pub(super) fn unserved(self, queue_length: u64) -> Unserved {
-        if self.has_passed() {
-            Unserved::TimedOut { queue_length }
-        } else {
-            Unserved::Dropped { queue_length }
+    /// Describes a call with this limit that leaves a queue now. `cause` matters only before the limit.
+    pub(super) fn unserved(self, queue_length: u64, cause: LeaveCause) -> Unserved {
+        match cause {
+            _ if self.has_passed() => Unserved::TimedOut { queue_length },
+            LeaveCause::Dropped => Unserved::Dropped { queue_length },
+            LeaveCause::Other => Unserved::Failed { queue_length },
         }
     }
 

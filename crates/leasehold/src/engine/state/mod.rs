@@ -23,7 +23,7 @@ mod warning_limit;
 mod watches;
 
 pub(super) use cleanup_queue::{CleanupQueue, HoldEnding, LeaveCause, ReleaseJob, ReleaseKind};
-pub(super) use crowd::{Crowd, Crowds, Message, Room, Unserved, UnservedCall, Weight};
+pub(super) use crowd::{Crowd, Crowds, Message, Room, SharedRecheck, Unserved, UnservedCall, Weight};
 pub(super) use holders::HolderKey;
 pub(super) use lateness::Lateness;
 pub(super) use pending_releases::PendingReleases;

@@ -77,9 +77,9 @@ async fn serve(served: Served<'_>) {
     let mut has_recalled = false;
     let mut delegates = FuturesUnordered::new();
     // Has at most one element.
-    let mut shared_recheck = FuturesUnordered::new();
+    let mut rechecks = FuturesUnordered::new();
     loop {
-        let (wakeup, needs_reply) = {
+        let (wakeup, needs_reply, wants_shared_recheck) = {
             let mut state = crowd.state();
             let now = context.now();
             if state.expire(now) {
@@ -89,29 +89,58 @@ async fn serve(served: Served<'_>) {
                 let (spec, is_only) = state.add_delegate();
                 delegates.push(delegate(context, crowd, spec, is_only));
             }
-            (state.ends_at().min(state.next_delegate_at()), state.status().needs_reply)
+            let wakeup = state.ends_at().min(state.next_delegate_at());
+            (wakeup, state.status().needs_reply, state.take_wants_shared_recheck())
         };
         // Moves the calls that are still waiting for room in the window to the crowd. Most would only join the server's
         // queue to leave it again.
         if !delegates.is_empty() && !std::mem::replace(&mut has_recalled, true) {
             waitlist::transition(context, |waitlist| waitlist.recall(&spec));
         }
-        // Without an idle delegate, one has a request in flight, whose reply serves as well.
-        if needs_reply
-            && shared_recheck.is_empty()
-            && let Some(owner) = context.table().waitlist.idle_delegate(&spec.keys, crowd)
-        {
-            shared_recheck.push(join(recheck(context, owner), sleep(MIN_REQUEST_INTERVAL)));
+        if (needs_reply || wants_shared_recheck) && rechecks.is_empty() {
+            let scope = if needs_reply { Scope::Lock } else { Scope::Server };
+            rechecks.extend(start_recheck(context, crowd, &spec, scope));
         }
         tokio::select! {
             biased;
             () = context.closing.cancelled() => return,
             Some(next) = delegates.next() => if next == Next::End { return },
-            Some(_) = shared_recheck.next() => {}
+            Some(_) = rechecks.next() => {}
             () = crowd.wake_task.notified() => {}
             () = context.clock.sleep_until(wakeup) => {}
         }
     }
+}
+
+/// What the calls need to learn from a recheck.
+#[derive(Clone, Copy)]
+enum Scope {
+    /// The state of the crowd's lock.
+    Lock,
+    /// Only that the server is answering, which the recheck of any crowd shows.
+    Server,
+}
+
+/// Returns a delegate's recheck and the pause after it, or `None` if a request that serves as well is in flight.
+fn start_recheck<'a>(
+    context: &'a Context,
+    crowd: &Arc<Crowd>,
+    spec: &Spec,
+    scope: Scope,
+) -> Option<impl Future + use<'a>> {
+    let owner = context.table().waitlist.idle_delegate(&spec.keys, crowd)?;
+    // A shared recheck counts as in flight while it waits for room, because any other would wait for the same window.
+    let shared = match scope {
+        Scope::Lock => None,
+        Scope::Server => Some(context.crowds.shared_recheck(context.backend.address_of(&spec.keys)).begin()?),
+    };
+    let request = async move {
+        let result = recheck(context, owner).await;
+        if let (Some(shared), Err(_)) = (shared, result) {
+            shared.fail(context.now());
+        }
+    };
+    Some(join(request, sleep(MIN_REQUEST_INTERVAL)))
 }
 
 /// Waits for one turn, and gives it to a call. Returning releases whatever no call has taken.

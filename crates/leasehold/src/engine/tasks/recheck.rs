@@ -4,6 +4,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio_util::sync::CancellationToken;
 
+use crate::backend::api::BackendError;
 use crate::base::Keys;
 use crate::engine::context::Context;
 use crate::engine::events::waitlist;
@@ -25,7 +26,7 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
         tokio::select! {
             biased;
             () = stop.cancelled() => return,
-            Some(()) = in_flight.next() => {}
+            Some(_) = in_flight.next() => {}
             // A timer was brought forward, or another lock has begun requeueing.
             () = context.wake_recheck.notified() => requeueing = context.table().waitlist.locks().requeueing(),
             // At the limit, no recheck can start, and a timer that is due would make this loop spin.
@@ -40,12 +41,12 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
 }
 
 /// Repeats the request of a waiter, once the server's window has room for it.
-pub(super) async fn recheck(context: &Context, owner: u64) {
+pub(super) async fn recheck(context: &Context, owner: u64) -> Result<(), BackendError> {
     let Some(spec) = context.table().waitlist.get(owner).map(|pending| pending.spec().clone()) else {
-        return;
+        return Ok(());
     };
     let admitted = context.admit_continuation(&spec.keys).await;
-    waitlist::send(context, &spec.keys, context.owner_id(owner), Purpose::Recheck, admitted).await;
+    waitlist::send(context, &spec.keys, context.owner_id(owner), Purpose::Recheck, admitted).await
 }
 
 /// Returns the next waiter whose recheck is due, or else one that must rejoin the queue of a `requeueing` lock.

@@ -410,7 +410,7 @@ impl Backend for RedisNode {
             // only the claim waits for the replicas.
             run_id: links.run_id().filter(|_| is_standalone && config.ack.is_none()),
             round_trip: config.ack.map_or(Duration::ZERO, |_| *ack_delay.lock()).max(links.round_trip()),
-            answered_at: links.answered_at(),
+            answered_at: Some(links.answered_at()),
             overloaded_at: self.state.admission.overloaded_at(),
             can_mix_hash_tags: is_standalone,
         }

@@ -171,7 +171,7 @@ impl<'a> Acquisition<'a> {
     fn leave_because(&mut self, cause: LeaveCause) {
         let Some(pending) = self.unregister(cause) else { return };
         let Some(joined) = pending.joined() else { return };
-        let unserved = self.limit.unserved(joined.queue_length());
+        let unserved = self.limit.unserved(joined.queue_length(), cause);
         let own_waiters = self.context.table().waitlist.locks().count(&self.spec.keys);
         self.note_unserved(unserved, joined.weight(pending.busy().and_then(Busy::place), own_waiters));
     }
@@ -290,7 +290,7 @@ impl<'a> Acquisition<'a> {
             let Some(admitted) = Box::pin(self.wait_for_room()).await else { return };
             ready = admitted;
         }
-        waitlist::send(context, &self.spec.keys, owner, purpose, ready).await;
+        let _ = waitlist::send(context, &self.spec.keys, owner, purpose, ready).await;
     }
 
     /// Waits for room in the server's window. Returns `None` if the owner gets a result first, or the client is closed.

@@ -9,15 +9,15 @@ use tokio::sync::oneshot;
 
 use super::acquisition::Acquisition;
 use super::busy::MAX_AGE_OF_BUSY;
+use super::crowd_busy::busy_at;
 use super::progress::Progress;
-use crate::backend::api::Delivery;
 use crate::base::{Arrival, Moment};
 use crate::engine::context::Context;
 use crate::engine::ops::time_limit::TimeLimit;
 use crate::engine::state::waitlist::{FullLease, Win};
-use crate::engine::state::{Crowd, Message, Room, Sighting, Spec, UnservedCall};
+use crate::engine::state::{Crowd, LeaveCause, Message, Room, Sighting, Spec, UnservedCall};
 use crate::lease::{GrantSource, GrantedLease};
-use crate::types::{Busy, Error, Phase, Remaining};
+use crate::types::{Busy, Error, Phase};
 
 pub(super) enum LocalWait {
     /// The call has taken over a delegate, and must start its hold.
@@ -113,12 +113,13 @@ impl<'a> Place<'a> {
             };
             if is_full {
                 // Like any other `Busy`, a refusal needs a recent reply that shows a busy lock.
-                if let Some(busy) = busy_at(context, crowd, spec, started, started) {
-                    return Err(busy);
+                match busy_at(context, crowd, spec, started, started) {
+                    Ok(busy) => return Err(busy),
+                    Err(missing) => missing.ask_and_wait(crowd, news).await,
                 }
-                crowd.ask_for_reply();
+            } else {
+                news.await;
             }
-            news.await;
         }
     }
 }
@@ -127,7 +128,7 @@ impl Drop for Place<'_> {
     fn drop(&mut self) {
         let Self { context, crowd, spec, arrival, limit, .. } = *self;
         let mut state = crowd.state();
-        let unserved = limit.unserved(state.demand());
+        let unserved = limit.unserved(state.demand(), LeaveCause::Dropped);
         let weight = state.weight();
         let sender = state.remove_call(arrival, unserved, context.now());
         let was_last = state.is_empty();
@@ -169,42 +170,18 @@ async fn until_busy_at_limit(acquisition: &Acquisition<'_>, crowd: &Crowd) -> Bu
     let Acquisition { context, spec, started, limit_at, .. } = *acquisition;
     loop {
         let news = crowd.news.notified();
-        if let Some(busy) = busy_at(context, crowd, spec, started, limit_at) {
-            return Busy { queue_full: busy.queue_full && !crowd.state().is_admitted(), ..busy };
-        }
+        let missing = match busy_at(context, crowd, spec, started, limit_at) {
+            Ok(busy) => return Busy { queue_full: busy.queue_full && !crowd.state().is_admitted(), ..busy },
+            Err(missing) => missing,
+        };
         // If no reply comes, the call reports its delegate's error. The call itself has sent nothing.
         let error = crowd.state().status().error.clone();
         if let Some(mut error) = error {
             error.may_have_run = false;
             let _ = acquisition.note_error(*error);
         }
-        crowd.ask_for_reply();
-        news.await;
+        missing.ask_and_wait(crowd, news).await;
     }
-}
-
-/// Describes what blocked a call at about the time `at`, if that is known. `started` is when the call began.
-fn busy_at(context: &Context, crowd: &Crowd, spec: &Spec, started: Moment, at: Moment) -> Option<Busy> {
-    let is_recent = |sent: Moment| sent + MAX_AGE_OF_BUSY >= at;
-    let (Sighting { busy, at: seen_at }, blocked_until) = {
-        let state = crowd.state();
-        (state.status().sighting.clone()?, state.status().blocked_until)
-    };
-    if is_recent(seen_at) && seen_at >= started {
-        return Some(busy);
-    }
-    // An earlier reply still shows a busy lock if the server is answering, and no grant can have been lost. The holder
-    // may have changed.
-    let Remaining::For(lease) = busy.remaining else { return None };
-    let now = context.now();
-    let status = context.backend.status(&spec.keys);
-    let may_have_missed_grant = || {
-        status.delivery != Delivery::Push
-            || context.table().waitlist.locks().get(&spec.keys).is_some_and(|lock| lock.is_stale(seen_at))
-    };
-    let is_blocked = now < blocked_until && is_recent(status.answered_at) && !may_have_missed_grant();
-    let remaining = Remaining::For(lease.saturating_sub(now.since(seen_at)));
-    is_blocked.then_some(Busy { holder: None, remaining, ..busy })
 }
 
 /// Returns `busy`, or an error if the required replicas are missing. A recent probe serves the whole crowd.

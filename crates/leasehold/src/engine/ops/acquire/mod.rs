@@ -3,6 +3,7 @@
 pub(crate) mod acquisition;
 pub(crate) mod busy;
 mod claim;
+mod crowd_busy;
 mod inherit;
 mod local_wait;
 pub(crate) mod pass;

@@ -80,6 +80,8 @@ pub(crate) struct CrowdState {
     /// The length of the server's queue when a delegate last joined it, and that time.
     queue_length: u64,
     joined_at: Moment,
+    /// A call has asked for a shared recheck since the delegate task last looked.
+    wants_shared_recheck: bool,
     status: LockStatus,
 }
 
@@ -113,6 +115,7 @@ impl Crowd {
             paused_until: Moment::default(),
             queue_length: 1,
             joined_at: now,
+            wants_shared_recheck: false,
             status: LockStatus::default(),
         };
         Self {
@@ -130,6 +133,13 @@ impl Crowd {
     /// Makes a delegate repeat its request. [`news`](Self::news) reports the reply.
     pub(crate) fn ask_for_reply(&self) {
         if !std::mem::replace(&mut self.state().status.needs_reply, true) {
+            self.wake_task.notify_one();
+        }
+    }
+
+    /// Makes a delegate send the server's shared recheck, if it can do so now. Otherwise the call must ask again.
+    pub(crate) fn ask_for_shared_recheck(&self) {
+        if !std::mem::replace(&mut self.state().wants_shared_recheck, true) {
             self.wake_task.notify_one();
         }
     }
@@ -248,6 +258,10 @@ impl CrowdState {
 
     pub(crate) fn age_at_give_up(&self) -> Duration {
         self.age_at_give_up
+    }
+
+    pub(crate) fn take_wants_shared_recheck(&mut self) -> bool {
+        std::mem::take(&mut self.wants_shared_recheck)
     }
 
     /// Removes the call that is served next.

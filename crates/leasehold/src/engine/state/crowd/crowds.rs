@@ -11,6 +11,7 @@ use tracing::warn;
 use super::calls::Crowd;
 use super::load::{Load, Weight};
 use super::pressure::Unserved;
+use super::shared_recheck::SharedRecheck;
 use crate::backend::api::Share;
 use crate::base::{Keys, Moment, panic};
 use crate::engine::state::spec::Spec;
@@ -62,6 +63,8 @@ pub(crate) struct Crowds {
     /// The entries that the delegate task has not seen yet.
     new: Mutex<Vec<Arc<Crowd>>>,
     added: Notify,
+    /// By the address of the server.
+    shared_rechecks: Mutex<HashMap<String, Arc<SharedRecheck>>>,
     load: Mutex<Load>,
     warnings: Mutex<WarningLimit>,
 }
@@ -126,6 +129,15 @@ impl Crowds {
     }
 
     pub(crate) fn remove(&self, spec: &Spec) {
-        self.by_terms.lock().remove(&Terms::of(spec));
+        let mut by_terms = self.by_terms.lock();
+        by_terms.remove(&Terms::of(spec));
+        if by_terms.is_empty() {
+            // Servers can be replaced, so their addresses would accumulate.
+            self.shared_rechecks.lock().clear();
+        }
+    }
+
+    pub(crate) fn shared_recheck(&self, server: String) -> Arc<SharedRecheck> {
+        self.shared_rechecks.lock().entry(server).or_default().clone()
     }
 }

@@ -31,6 +31,8 @@ pub(crate) enum Unserved {
     TimedOut { queue_length: u64 },
     /// Its future was dropped.
     Dropped { queue_length: u64 },
+    /// It has failed before its time limit. That counts like a drop, but a `max_wait` would not help.
+    Failed { queue_length: u64 },
     /// It has left just as it got a grant.
     WastedGrant(LeaveCause),
     /// The queue had reached `max_waiters`.
@@ -50,7 +52,7 @@ impl Unserved {
             Self::Refused => load != Level::Light,
             // These count at any load. The plain queue would serve only calls that are about to be dropped, and no work
             // would finish.
-            Self::Dropped { queue_length } => queue_length > long_queue,
+            Self::Dropped { queue_length } | Self::Failed { queue_length } => queue_length > long_queue,
             Self::WastedGrant(_) => true,
         }
     }
@@ -80,9 +82,10 @@ impl Pressure {
     /// Returns `true` if the pressure has become high.
     pub(crate) fn note_unserved(&mut self, unserved: Unserved, now: Moment) -> bool {
         let (count, threshold) = match unserved {
-            Unserved::TimedOut { .. } | Unserved::Dropped { .. } | Unserved::WastedGrant(_) => {
-                (&mut self.give_ups, GIVE_UPS)
-            }
+            Unserved::TimedOut { .. }
+            | Unserved::Dropped { .. }
+            | Unserved::Failed { .. }
+            | Unserved::WastedGrant(_) => (&mut self.give_ups, GIVE_UPS),
             Unserved::Refused => (&mut self.refusals, REFUSALS),
         };
         *count = threshold.min(*count + 1);

@@ -3,6 +3,7 @@
 mod cost;
 mod fairness;
 mod grants;
+mod many_crowds;
 mod order;
 mod refusals;
 

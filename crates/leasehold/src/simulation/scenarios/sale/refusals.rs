@@ -198,6 +198,21 @@ fn the_warning_names_max_wait_if_dropped_calls_have_made_the_lock_hot() {
     });
 }
 
+#[test]
+fn the_warning_does_not_name_max_wait_if_calls_have_failed_in_a_long_queue() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let lock = scene.peer("a", scene.deployment.builder()).await.client().lock(NAME).unwrap();
+        let _holder = lock.acquire().await.unwrap();
+        let calls = futures_util::future::join_all((0..100).map(|_| lock.acquire()));
+        tokio::join!(biased; calls, async {
+            sleep(SECOND).await;
+            scene.world.network().admin(0, &["SET", NAME, "other data"]);
+        });
+        let trace = crate::simulation::world::Trace::current();
+        assert_eq!((trace.count("the lock is hot"), trace.count("`max_wait`")), (1, 0));
+    });
+}
+
 /// Each change starts a recomputation, unless one is waiting.
 #[test]
 fn a_full_queue_means_that_a_hold_starts_after_the_refused_call() {
