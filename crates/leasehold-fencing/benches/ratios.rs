@@ -1,7 +1,7 @@
 //! Measures the cost of fencing as a ratio to the same work without it. Unfenced and fenced rounds
 //! alternate, and the ratio compares their medians.
 //!
-//! Run with `cargo bench -p leasehold-fencing --all-features`.
+//! Run with `cargo bench -p leasehold-fencing`.
 
 #![allow(clippy::expect_used, clippy::unwrap_used, reason = "a benchmark panics if its setup fails")]
 

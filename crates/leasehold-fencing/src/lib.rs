@@ -55,6 +55,7 @@
 //! | `http` | `http::FenceLayer` and `http::AttachLayer`: tower layers for servers and clients |
 //! | `object-store` | `ObjectFence`: fenced objects, using conditional puts |
 //! | `issue` | `Issuer`: issues tokens without a lock, using fred |
+//! | `tls-aws-lc`, `tls-ring` | `rediss://` URLs for `redis` and `issue`, using rustls with that crypto provider. `tls` is the same as `tls-ring`. |
 //! | `serde` | Serializes a token as a string |
 //! | `tracing` | Logs an error when a token is a duplicate or a counter has to be raised |
 #![forbid(unsafe_code)]

@@ -12,7 +12,8 @@ use crate::lua;
 pub(crate) const MAX_EXPIRY: Duration = Duration::from_secs(100 * 366 * 24 * 3600);
 
 /// The fragments that a script can insert with a `--@include name` line.
-const FRAGMENTS: [(&str, &str); 4] = [
+const FRAGMENTS: [(&str, &str); 5] = [
+    ("command_size", include_str!("lua/command_size.lua")),
     ("issue", lua::ISSUE),
     ("mark", include_str!("lua/mark.lua")),
     ("raise_counter", lua::RAISE),

@@ -42,6 +42,12 @@ impl Setup {
         self.variables.push((name, value.into()));
     }
 
+    /// Makes the programs trust the server's certificate, if it has one.
+    pub(crate) fn trust(&mut self, server: &Server) {
+        fs::write(self.directory.join("ca.pem"), server.ca_certificate().unwrap_or_default()).unwrap();
+        self.set("SSL_CERT_FILE", "ca.pem");
+    }
+
     pub(crate) fn start(&self, program: Program) -> Instance {
         let mut command = Command::new(env!("CARGO_BIN_EXE_manual-programs"));
         command.arg(format!("{program:?}")).envs(self.variables.clone());

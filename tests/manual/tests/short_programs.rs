@@ -25,17 +25,20 @@ async fn the_first_programs_write_the_report_unless_its_lock_is_busy() {
 #[tokio::test]
 async fn the_fencing_readme_keeps_the_write_of_the_later_token() {
     let mut setup = Setup::new().await;
-    setup.set("REDIS_URL", setup.server.admin_url());
-    setup.run(Program::FencingReadme).await.unwrap();
-    assert_eq!(setup.server.admin().await.call(&["GET", "state:{42}"]).await.text(), "shipped");
+    for builder in [server_without_prefix(), server_without_prefix().tls()] {
+        let server = builder.start().await;
+        setup.trust(&server);
+        setup.set("REDIS_URL", server.url());
+        setup.run(Program::FencingReadme).await.unwrap();
+        assert_eq!(server.admin().await.call(&["GET", "state:{42}"]).await.text(), "shipped");
+    }
 }
 
 #[tokio::test]
 async fn connecting_uses_tls_and_the_password() {
     let server = server_without_prefix().tls().password("secret").start().await;
     let mut setup = Setup::new().await;
-    std::fs::write(setup.directory.join("ca.pem"), server.ca_certificate().unwrap()).unwrap();
-    setup.set("SSL_CERT_FILE", "ca.pem");
+    setup.trust(&server);
     setup.set("REDIS_URL", format!("rediss://localhost:{}", server.port()));
 
     setup.set("REDIS_PASSWORD", "secret");

@@ -1,8 +1,11 @@
 //! The fred client of a fence or an issuer.
 
+mod parse_url;
 mod recovery;
 mod session;
 mod silence;
+#[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
+mod tls;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +14,7 @@ use fred::clients::Client;
 use fred::error::Error;
 use fred::types::config::Config;
 
+pub(crate) use self::parse_url::parse_url;
 use self::recovery::Recovery;
 pub(crate) use self::session::Session;
 

@@ -11,7 +11,7 @@ use fred::types::config::Config;
 
 use super::error::IssueError;
 use super::key::counter_key;
-use crate::connection::Connection;
+use crate::connection::{Connection, parse_url};
 use crate::repair::Reissue;
 use crate::script::{MAX_EXPIRY, Script};
 use crate::send::{Repeat, Sender};
@@ -46,11 +46,11 @@ const MAX_DIGITS: i64 = 20;
 ///
 /// ```no_run
 /// # use leasehold_fencing::*;
-/// # async fn run(config: fred::types::config::Config)
+/// # async fn run()
 /// # -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::Issuer;
 ///
-/// let issuer = Issuer::connect(config).await?;
+/// let issuer = Issuer::connect_url("redis://127.0.0.1").await?;
 /// let first = issuer.issue("reports", [1; 16]).await?;
 /// let second = issuer.issue("reports", [2; 16]).await?;
 /// assert!(second > first);
@@ -67,6 +67,13 @@ pub struct Issuer {
 }
 
 impl Issuer {
+    /// Connects to the primary or the cluster at `url`, and creates an issuer.
+    ///
+    #[doc = include_str!("../connection/connect_url.md")]
+    pub async fn connect_url(url: &str) -> Result<Self, Error> {
+        Self::connect(parse_url(url)?).await
+    }
+
     /// Connects to a primary or a cluster, and creates an issuer.
     ///
     #[doc = include_str!("../connection/connect.md")]
@@ -109,9 +116,9 @@ impl Issuer {
     ///
     /// ```no_run
     /// # use leasehold_fencing::*;
-    /// # async fn run(config: fred::types::config::Config)
+    /// # async fn run()
     /// # -> Result<(), Box<dyn std::error::Error>> {
-    /// let issuer = Issuer::connect(config).await?.plain();
+    /// let issuer = Issuer::connect_url("redis://127.0.0.1").await?.plain();
     /// assert_eq!(issuer.issue("new-resource", [1; 16]).await?.sequence(), 1);
     /// # Ok(()) }
     /// ```

@@ -14,6 +14,10 @@ local REJECTIONS = {
   broken = 'BADMARK the key of the mark holds a value that is not a fencing mark',
 }
 
+local too_long = refuse_if_too_long(#ARGV - 1)
+if too_long then
+  return too_long
+end
 local resource, sequence, holder = string.match(ARGV[1] or '', '^([^@%s]+)@(%d+):([0-9a-f]+)$')
 if not KEYS[1] or not resource or tonumber(sequence) >= 2 ^ 53 or #sequence > 16 or #holder ~= 32 then
   return redis.error_reply('BADARGS the first key must be the mark, and the first argument a fencing token')

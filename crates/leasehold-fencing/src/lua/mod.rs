@@ -26,7 +26,7 @@
 /// | `NOCLAIM` | Only from [`CALL`]: there was no claim, or the server has lost the mark. Claim and read again. |
 /// | `WRONGRESOURCE` | The mark belongs to the tokens of another lock. |
 /// | `BADMARK` | The first key holds a string that is not a mark. |
-/// | `BADARGS` | The mark's key is missing, or the token is malformed. |
+/// | `BADARGS` | The mark's key is missing, the token is malformed, or the command has more than 7,998 words (7,950 on Redis 6). |
 ///
 /// # Examples
 ///
@@ -45,15 +45,23 @@
 ///     Script::new(lua::CALL).key(&keys).arg(&token).arg("SET").arg(keys[1]).arg(quantity - 1).invoke_async(redis).await
 /// }
 /// ```
-pub const CLAIM: &str =
-    concat!("local may_claim = true\n", include_str!("mark.lua"), include_str!("fenced_command.lua"));
+pub const CLAIM: &str = concat!(
+    "local may_claim = true\n",
+    include_str!("mark.lua"),
+    include_str!("command_size.lua"),
+    include_str!("fenced_command.lua")
+);
 
 /// A script that runs one command if the mark is still the token's. See [`CLAIM`] for its inputs and errors.
 ///
 /// A client that resends a request after a lost reply can run the command twice, so prefer commands such as `SET`.
 /// Unlike `RedisFence`, it does not notice a lost mark once another task has claimed again with the same token.
-pub const CALL: &str =
-    concat!("local may_claim = false\n", include_str!("mark.lua"), include_str!("fenced_command.lua"));
+pub const CALL: &str = concat!(
+    "local may_claim = false\n",
+    include_str!("mark.lua"),
+    include_str!("command_size.lua"),
+    include_str!("fenced_command.lua")
+);
 
 /// Issues a token by incrementing the counter and raising it to the server's clock.
 ///

@@ -4,9 +4,11 @@
 ///
 /// Add keys with [`key`](Self::key), so that cluster routing and ACL checks see them.
 ///
-/// The command runs inside a Lua script, which limits it to about 7,900 arguments. Integer replies are
-/// exact only up to 2^53. Read larger values, such as a nanosecond counter changed with `INCR`, as strings
-/// with `GET`.
+/// The command runs inside a Lua script, which limits it to 7,998 words, or 7,950 on Redis 6. Its name, each key and each
+/// argument count as one word. A longer command fails with `BADARGS`, and changes nothing.
+///
+/// Integer replies are exact only up to 2^53. Read larger values, such as a nanosecond counter changed with `INCR`, as
+/// strings with `GET`.
 ///
 /// # Examples
 ///

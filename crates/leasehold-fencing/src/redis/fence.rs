@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::command::FencedCommand;
 use super::transport::Transport;
 use crate::claim_id::random_id;
-use crate::connection::Connection;
+use crate::connection::{Connection, parse_url};
 use crate::error::FenceError;
 use crate::scope::Scope;
 use crate::script::{MAX_EXPIRY, Script};
@@ -33,17 +33,18 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(1);
 /// counter, the mark and the data share a hash tag, a failure loses them together. A mark on another
 /// server survives the loss of the lock's counter.
 ///
-/// Get a fence from `leasehold::Client::redis_fence`. A program without a lock client uses [`connect`](Self::connect).
+/// Get a fence from `leasehold::Client::redis_fence`. A program without a lock client uses
+/// [`connect_url`](Self::connect_url).
 ///
 /// # Examples
 ///
 /// ```no_run
 /// # use leasehold_fencing::*;
-/// # async fn run(config: fred::types::config::Config, token: Token)
+/// # async fn run(token: Token)
 /// # -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::{FencedCommand, RedisFence};
 ///
-/// let fence = RedisFence::connect(config, "orders").await?;
+/// let fence = RedisFence::connect_url("redis://127.0.0.1", "orders").await?;
 /// // Claims and reads in one round trip. Fails if the token is stale.
 /// let get = FencedCommand::new("GET").key("stock:{42}");
 /// let (claim, quantity) = fence.claim_and_call(&token, "mark:{42}", get).await?;
@@ -106,6 +107,13 @@ enum Route {
 }
 
 impl RedisFence {
+    /// Connects to the primary or the cluster at `url`, and creates a fence for tokens in [`scope`](crate#terms).
+    ///
+    #[doc = include_str!("../connection/connect_url.md")]
+    pub async fn connect_url(url: &str, scope: impl Into<Arc<str>>) -> Result<Self, Error> {
+        Self::connect(parse_url(url)?, scope).await
+    }
+
     /// Connects to a primary or a cluster, and creates a fence for tokens in [`scope`](crate#terms).
     ///
     /// This is for programs without a lock client. Otherwise, use `leasehold::Client::redis_fence`, which follows
@@ -120,17 +128,6 @@ impl RedisFence {
     /// # Cancel safety
     ///
     /// Dropping the future closes the connection.
-    ///
-    /// # Examples
-    ///
-    /// ```no_run
-    /// # use leasehold_fencing::*;
-    /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
-    /// use leasehold_fencing::fred::types::config::Config;
-    ///
-    /// let fence = RedisFence::connect(Config::from_url("redis://127.0.0.1")?, "orders").await?;
-    /// # Ok(()) }
-    /// ```
     pub async fn connect(config: Config, scope: impl Into<Arc<str>>) -> Result<Self, Error> {
         Ok(Self::with_route(Route::Fred(Connection::open(config).await?), scope))
     }
@@ -167,6 +164,8 @@ impl RedisFence {
     ///
     /// For the fence of `leasehold::Client::redis_fence`, the default grows with the round trip, and excludes the time to
     /// open a connection. A timeout that you set is used unchanged, and covers the whole call.
+    ///
+    /// The timeout keeps running while the caller's runtime is blocked, so do long computations in `spawn_blocking`.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = Some(timeout);

@@ -16,8 +16,10 @@
 --   {'forgotten'}                  the claim was lost
 --   {'other'}                      the mark belongs to another resource
 --   {'broken'}                     the key does not hold a valid mark
+--   the error BADARGS              the command is too long
 
 --@include mark
+--@include command_size
 
 local COMMAND_START = 7
 local mark_key, may_claim, ttl = KEYS[1], ARGV[4] ~= 'hold', ARGV[5]
@@ -56,6 +58,10 @@ local function run_command_and_keep_mark()
   return result
 end
 
+local too_long = refuse_if_too_long(#ARGV - COMMAND_START + 1)
+if too_long then
+  return too_long
+end
 local claim, rejection = check_token(mark_key, token, may_claim, ttl)
 if rejection then
   return rejection

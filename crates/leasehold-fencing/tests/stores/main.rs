@@ -1,4 +1,4 @@
-//! Tests every store against a real backend. Run with `cargo test -p leasehold-fencing --all-features`.
+//! Tests every store against a real backend. Run with `cargo test -p leasehold-fencing`.
 //!
 //! Tests for a database that is not installed print a notice and pass, or fail if `LEASEHOLD_REQUIRE_ALL`
 //! is set.
@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used, reason = "a test panics if its setup fails")]
 
 mod cluster;
+mod command_size;
 mod http;
 mod issue;
 mod object;
@@ -15,3 +16,4 @@ mod redis_rs;
 mod s3;
 mod sql;
 mod support;
+mod url;
