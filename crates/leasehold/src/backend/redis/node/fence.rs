@@ -21,7 +21,7 @@ use super::fence_calls::FenceCalls;
 use super::fence_link::FenceLink;
 use super::state::NodeState;
 use super::supervise;
-use crate::backend::api::{BackendError, Result, Timeout};
+use crate::backend::api::{BackendError, BackendErrorKind, Result, Timeout};
 use crate::backend::redis::codec::error::{Failure, is_demotion};
 use crate::backend::redis::conn::Session;
 use crate::base::Moment;
@@ -38,6 +38,9 @@ const COMMAND_OVERHEAD: usize = 1_024;
 
 /// The `PING` waits for as long as its connection is open.
 const PING_GRACE: Duration = Duration::from_secs(24 * 3_600);
+
+/// A timeout that fires later than this shows that the caller's runtime could not run in time.
+const MAX_TIMER_DELAY: Duration = Duration::from_millis(100);
 
 /// The server's reply to a fenced command, which may be an error. That includes a [`Failure::SharedReply`].
 pub(crate) type FencedReply = std::result::Result<Value, Error>;
@@ -79,7 +82,7 @@ impl FenceConnection {
         let (session, deadline) = admitted.ok_or_else(BackendError::closed)??;
         let remaining = deadline.since(state.clock.now());
         if remaining.is_zero() {
-            return Err(BackendError::overloaded(state.address()));
+            return Err(self.explain_if_late(BackendError::overloaded(state.address()), deadline));
         }
         let _in_flight = self.calls.note_sent(deadline);
         let unanswered = PingOnDrop(&self.needs_ping);
@@ -94,8 +97,25 @@ impl FenceConnection {
             Failure::NotSent | Failure::NoReply if state.closed.is_cancelled() => {
                 Err(BackendError { may_have_run: true, ..BackendError::closed() })
             }
-            Failure::NotSent | Failure::NoReply => Err(state.errors.command(error)),
+            Failure::NotSent | Failure::NoReply => {
+                Err(self.explain_if_late(state.errors.command(error), deadline))
+            }
         }
+    }
+
+    /// Replaces the advice of a timeout that has fired late. The connection runs on the caller's runtime, so the server
+    /// may have been idle.
+    fn explain_if_late(&self, mut error: BackendError, deadline: Moment) -> BackendError {
+        let delay = self.state.clock.now().since(deadline);
+        if error.kind == BackendErrorKind::TimedOut && delay > MAX_TIMER_DELAY {
+            let without_advice = error.message.split("; ").next().unwrap_or_default();
+            error.message = format!(
+                "{without_advice}; the timeout fired {} ms late, so the caller's runtime was blocked or overloaded; \
+                 move blocking work to `spawn_blocking`, or raise `RedisFence::timeout`",
+                delay.as_millis()
+            );
+        }
+        error
     }
 
     /// Replaces the connection, because its server is no longer the primary.
@@ -119,7 +139,7 @@ impl FenceConnection {
             self.link.session().await
         };
         let admitted = timeout(deadline.since(self.state.clock.now()), admitted).await;
-        let session = admitted.map_err(|_| self.link.not_sent())??;
+        let session = admitted.map_err(|_| self.explain_if_late(self.link.not_sent(), deadline))??;
         Ok((session, deadline))
     }
 

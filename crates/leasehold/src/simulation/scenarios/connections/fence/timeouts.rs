@@ -150,3 +150,21 @@ fn a_first_call_that_cannot_connect_in_time_says_so() {
         claim(&fence).await;
     });
 }
+
+#[test]
+fn a_timeout_that_fires_late_names_the_blocked_runtime() {
+    for (blocked_for, advice) in [(ms(1_050), "check the server's load"), (ms(2_000), "`spawn_blocking`")] {
+        Fixture::run(Standalone, async |f| {
+            let claim = claim_of(&f.connect(f.builder()).await).await;
+            // A blocked runtime reads no reply.
+            f.freeze(0..1, true);
+            let call = f.process.spawn(async move {
+                let texts = ["did not reply in time; ", advice, "may or may not"];
+                assert_error(increment(&claim).await, &FredKind::Timeout, &texts);
+            });
+            sleep(ms(1)).await;
+            f.process.block_runtime_for(blocked_for).await;
+            call.await.unwrap();
+        });
+    }
+}
