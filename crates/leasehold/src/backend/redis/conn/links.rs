@@ -52,7 +52,7 @@ pub(crate) struct Links {
     round_trip: AtomicU64,
     /// How long the latest reply took, in microseconds. Unlike `round_trip`, it rises as soon as the link becomes slow.
     latest_delay: AtomicU64,
-    /// When the latest request that has been answered was sent, in microseconds.
+    /// When the latest request that has been answered without an error was sent, in microseconds.
     answered_at: AtomicU64,
     /// Notified at every sign that the server may have been replaced.
     trouble: Arc<Notify>,
@@ -248,6 +248,10 @@ impl Links {
             self.note_overdue(session, sent);
             reply.await
         };
+        // A demoted server still sends errors and redirections, so those do not show that it is serving its locks.
+        if result.is_ok() {
+            self.answered_at.fetch_max(sent.as_micros(), Ordering::Relaxed);
+        }
         if is_reply(&result) {
             self.note_reply(session, sent);
         } else if result.as_ref().is_err_and(|error| *error.kind() == ErrorKind::Timeout) {
@@ -276,7 +280,6 @@ impl Links {
         let delay = micros(now.since(sent));
         self.round_trip.fetch_min(delay, Ordering::Relaxed);
         self.latest_delay.store(delay, Ordering::Relaxed);
-        self.answered_at.fetch_max(sent.as_micros(), Ordering::Relaxed);
         if session.note_reply(now) {
             self.changed.notify_waiters();
         }

@@ -39,18 +39,18 @@ pub(super) fn busy_at(
     // An earlier reply still shows a busy lock if the server is answering, and no grant can have been lost. The holder
     // may have changed.
     let Remaining::For(lease) = busy.remaining else { return Err(Missing::NewsOfLock) };
-    let now = context.now();
     let status = context.backend.status(&spec.keys);
     let answered_at = status.answered_at.ok_or(Missing::NewsOfLock)?;
     let may_have_missed_grant = || {
         status.delivery != Delivery::Push
             || context.table().waitlist.locks().get(&spec.keys).is_some_and(|lock| lock.is_stale(seen_at))
     };
-    if now >= blocked_until || may_have_missed_grant() {
+    // This uses `at`, because a call that has waited for shared rechecks has no time left for one of its own.
+    if at >= blocked_until || may_have_missed_grant() {
         return Err(Missing::NewsOfLock);
     }
     let shared = context.crowds.shared_recheck(context.backend.address_of(&spec.keys));
-    // An error such as `READONLY` counts as an answer too. Each crowd must find out whether it affects its own lock.
+    // Each crowd must find out whether the failure affects its own lock, and its calls need that error.
     if shared.has_failed_after(seen_at) {
         return Err(Missing::NewsOfLock);
     }
@@ -59,7 +59,7 @@ pub(super) fn busy_at(
         let is_connected = context.backend.ready(&spec.keys, context.settings.command_timeout).is_none();
         return Err(if is_connected { Missing::ReplyOfServer(shared) } else { Missing::NewsOfLock });
     }
-    let remaining = Remaining::For(lease.saturating_sub(now.since(seen_at)));
+    let remaining = Remaining::For(lease.saturating_sub(context.now().since(seen_at)));
     Ok(Busy { holder: None, remaining, ..busy })
 }
 

@@ -92,8 +92,12 @@ fn calls_to_a_distant_server_end_as_busy_within_two_round_trips() {
     for round_trip in [ms(300), ms(450)] {
         Scene::run(Layout::Standalone, async |scene| {
             let shop = Shop::open(&scene, None).await;
+            let opened = Instant::now();
             scene.world.network().distances.push((Host::Server(0), round_trip / 2));
-            for refusal in shop.calls(100).await {
+            // The delegates' first replies show a busy lock for 5 s, and that time ends during the second round.
+            let first_round = shop.calls(100).await;
+            sleep(ms(3_300).saturating_sub(opened.elapsed())).await;
+            for refusal in first_round.into_iter().chain(shop.calls(100).await) {
                 assert_ends(refusal, ErrorKind::Busy, round_trip * 2);
             }
         });
@@ -109,6 +113,21 @@ fn a_readonly_reply_to_one_crowd_shows_no_other_that_its_lock_is_busy() {
         for refusal in join_all(shop.locks.iter().map(refusal)).await {
             assert_ends(refusal, ErrorKind::Unavailable, ms(1_520));
         }
+    });
+}
+
+#[test]
+fn a_redirection_does_not_show_that_a_lock_is_busy() {
+    Scene::run(Layout::Cluster, async |scene| {
+        let shop = Shop::open(&scene, None).await;
+        let name = shop.locks[0].name();
+        let shard = scene.deployment.shard_of(name);
+        let source = scene.deployment.primaries()[shard];
+        let target = format!("redis-{}a:6379", (shard + 1) % 3);
+        let slot = leasehold_testkit::slot_of(name);
+        scene.deployment.change_view(source, |view| drop(view.migrating.insert(slot, target)));
+        scene.world.network().admin(source, &["DEL", name]);
+        assert_ne!(refusal(&shop.locks[0]).await.0, ErrorKind::Busy);
     });
 }
 
