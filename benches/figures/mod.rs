@@ -58,7 +58,7 @@ pub(crate) const BENCHMARKS: [Benchmark; 12] = [
     Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
     Benchmark::new("overload", 60, |results| Box::pin(overload::measure(results))).beside(&overload::PEERS),
     Benchmark::new("arrivals", 45, |results| Box::pin(arrivals::measure(results))).beside(&arrivals::PEERS),
-    Benchmark::new("fleets", 60, |results| Box::pin(fleets::measure(results))).beside(&fleets::PEERS),
+    Benchmark::new("fleets", 120, |results| Box::pin(fleets::measure(results))).beside(&fleets::PEERS),
     Benchmark::new("orders", 320, |results| Box::pin(orders::measure(results))).beside(&orders::PEERS),
     Benchmark::new("server_cost", 160, |results| Box::pin(server_cost::measure(results)))
         .beside(&server_cost::PEERS),
