@@ -39,7 +39,7 @@
 //!
 //! | Feature | Adds |
 //! |---|---|
-//! | `blocking` | The same API without async, in `leasehold::blocking` |
+//! | `blocking` | The same primitives without async, in `leasehold::blocking` |
 //! | `memory` | An in-memory store for tests without a server, in `leasehold::memory` |
 //! | `metrics` | Counters, gauges and histograms for the `metrics` crate |
 //! | `schedule` | Cron schedules in time zones: `Schedule`, `Slot::cron` and the `Scheduler` loop |

@@ -79,8 +79,9 @@ pub(crate) struct SlotOptions {
 pub(crate) struct Retries {
     /// How many times the job may start in one slot
     ///
-    /// The attempts of all machines count together, and so does one that crashes. A machine that lacks the program
-    /// records a failure, but uses no attempt. [default: 1 for a cron schedule, otherwise no limit]
+    /// The attempts of all machines count together, and so does one that crashes. A machine that lacks the program at
+    /// the start of the command line records a failure, but uses no attempt. [default: 1 for a cron schedule,
+    /// otherwise no limit]
     #[arg(long, value_name = "N", value_parser = parse_attempts, help_heading = HEADING)]
     pub(crate) attempts: Option<u32>,
 
