@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use leasehold::{Attempt, Client, ErrorKind, Guard, Held, LostReason, Outcome, Owner};
-use leasehold_testkit::Server;
+use leasehold_testkit::{Server, eventually};
 use leasehold_tests::{
     acquire_free, client, client_builder, current_thread_runtime, ms, own_process, slow_on_memory, test_size,
 };
 use tokio::task::JoinSet;
 
 use crate::lock::support::{assert_busy, until_free};
-use crate::support::{loss_reason, until_queued};
+use crate::support::{Queue as _, TIMEOUT, loss_reason, until_queued};
 
 /// Detects whether `T` is `Clone` without a compile error: the inherent constant takes precedence over the
 /// trait's if its bound is met.
@@ -127,6 +127,12 @@ async fn thousands_of_tasks_do_not_block_the_runtime() {
             inside[n % names].store(false, Ordering::Release);
             guard.release().await.unwrap()
         });
+    }
+    // A queue is complete only when nearly all tasks have queued, which takes seconds of CPU time. Each of the first
+    // queue's waiters therefore gets its own timeout.
+    for count in 1..=TASKS_PER_NAME as u64 {
+        let has_grown = async || locks[0].waiters().await >= Some(count);
+        eventually(&format!("{count} waiters are queued"), TIMEOUT, has_grown).await;
     }
     for lock in &locks {
         until_queued(lock, TASKS_PER_NAME as u64).await;

@@ -24,6 +24,9 @@ const WAIT_FOR_WORK: Duration = Duration::from_secs(3);
 /// How long a process lives after closing its client. Work that has outlasted the limit continues meanwhile.
 const EXIT_DELAY: Duration = Duration::from_secs(1);
 
+/// Within this time, an idle client connects, and measures the round trip with a ping.
+const SETTLING_TIME: Duration = Duration::from_secs(65);
+
 pub(super) struct Member {
     pub(super) process: Process,
     pub(super) client: AnyClient,
@@ -70,6 +73,10 @@ impl Fleet {
     }
 
     async fn add(&mut self) {
+        self.add_member(|rng| rng.u8(..8) == 0).await;
+    }
+
+    async fn add_member(&mut self, polls: fn(&mut fastrand::Rng) -> bool) {
         let mut rng = self.world.rng();
         self.started += 1;
         // The guarantees allow the clock's rate to differ by less than a tenth.
@@ -81,11 +88,10 @@ impl Fleet {
         let link = self.plan.link(&mut rng);
         if link.is_slow() {
             self.shared.history.note(Event::Note { text: format!("{} has {link:?}", process.name) });
-            self.world.network().distances.push((process.host, link.distance));
-            self.world.network().delay_handshakes(process.host, link.handshake_delay);
+            self.set_link(&process, link);
         }
         let environment = process.environment(rng.bool());
-        let polls = rng.u8(..8) == 0;
+        let polls = polls(&mut rng);
         let (client, single) = if let Layout::Quorum(_) = self.plan.layout {
             (self.builders.1.clone().connect_in(environment).await.unwrap().into(), None)
         } else {
@@ -99,6 +105,37 @@ impl Fleet {
         let mut tasks: Vec<_> = (0..WORKERS_PER_PROCESS).map(|_| process.spawn(worker().run())).collect();
         tasks.push(process.spawn(worker().run_schedule()));
         self.members.push(Member { process, client, single, link, polls, tasks, work_starts });
+    }
+
+    fn set_link(&self, process: &Process, link: Link) {
+        let mut network = self.world.network();
+        network.distances.retain(|(host, _)| *host != process.host);
+        network.distances.push((process.host, link.distance));
+        network.delay_handshakes(process.host, link.handshake_delay);
+    }
+
+    /// Runs `check` while no member has a slow link.
+    pub(super) async fn without_slow_links(&self, check: impl Future<Output = ()>) {
+        self.members.iter().for_each(|member| self.set_link(&member.process, Link::default()));
+        self.measure_round_trips().await;
+        check.await;
+        self.members.iter().for_each(|member| self.set_link(&member.process, member.link));
+        self.measure_round_trips().await;
+    }
+
+    /// Waits until the clients with a slow link have adapted to a change of it.
+    async fn measure_round_trips(&self) {
+        if self.members.iter().any(|member| member.link.is_slow()) {
+            sleep(SETTLING_TIME).await;
+        }
+    }
+
+    /// Adds a member that receives push messages, if all others poll. The workload must have finished.
+    pub(super) async fn ensure_one_receives_push(&mut self) {
+        if self.members.iter().all(|member| member.polls) {
+            self.add_member(|_| false).await;
+            sleep(SETTLING_TIME).await;
+        }
     }
 
     /// Kills a process, and starts another.

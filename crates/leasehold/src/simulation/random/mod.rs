@@ -103,7 +103,8 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
         let guard = attempt.unwrap_or_else(|error| panic!("{name} is blocked: {error:?}"));
         let _ = guard.release().await.unwrap();
     }
-    check_progress(world, &history, &fleet).await;
+    fleet.ensure_one_receives_push().await;
+    fleet.without_slow_links(check_progress(world, &history, &fleet)).await;
     join_all(fleet.members.iter().map(|member| fence_recovery::check_reconnection(world, &fleet, member)))
         .await;
     sleep(IDLE_TIME).await;
@@ -137,9 +138,9 @@ async fn check_recovered(Member { client, process, .. }: &Member) {
 }
 
 /// While callers wait for a lock on a healthy deployment, holds keep starting, although most callers give up. Clients
-/// that poll or have a slow link take no part, because their hand-overs are slow by design.
+/// that poll take no part, because their hand-overs are slow by design.
 async fn check_progress(world: &World, history: &History, fleet: &Fleet) {
-    let members = fleet.members.iter().filter(|member| !member.polls && !member.link.is_slow());
+    let members = fleet.members.iter().filter(|member| !member.polls);
     let instances: Vec<_> =
         members.map(|member| (member.process.clone(), member.client.clone(), None)).collect();
     let round_trip = Duration::from_millis(fleet.plan.max_latency * 2);
@@ -155,10 +156,7 @@ async fn check_progress(world: &World, history: &History, fleet: &Fleet) {
     let mut previous = transition;
     for start in starts.chain([duration.saturating_sub(HOLD_TIME)]) {
         let is_in_time = start <= previous + HOLD_TIME + round_trip * 8;
-        assert!(
-            is_in_time || instances.is_empty(),
-            "no hold started from {previous:?} to {start:?} with {contenders:?}"
-        );
+        assert!(is_in_time, "no hold started from {previous:?} to {start:?} with {contenders:?}");
         previous = start;
     }
 }
