@@ -1,9 +1,10 @@
-"""Runs the shell commands in the manual and the READMEs, as they are written there.
+"""Runs the shell commands in the manual and the READMEs.
 
 Usage: commands.py LEASEHOLD, where LEASEHOLD is the path of the command. It needs redis-server and script.
 
 Each `sh` or `console` block runs in an empty directory with its own server, and each job is a stub that must be
-started. An example's `cargo run` command runs in the repository, also if it is part of a sentence.
+started. An example's `cargo run` command runs in the repository, also if it is part of a sentence. It gets
+other build options, which `example_command` explains.
 """
 
 import os
@@ -68,9 +69,14 @@ leasehold() {
 """
 
 
-def blocks(text: str) -> Iterator[list[str]]:
+def extract(page: Path, language: str) -> list[tuple[str, str]]:
+    output = subprocess.check_output([ROOT / "tests/manual/extract", page, language, "--all"], text=True)
+    return [(language, body) for body in output.split("\0")]
+
+
+def blocks(page: Path) -> Iterator[list[str]]:
     """Yields the commands of each shell block, except for those that are skipped or are examples."""
-    for language, body in re.findall(r"^```(sh|console)\n(.*?)^```", text, re.DOTALL | re.MULTILINE):
+    for language, body in extract(page, "sh") + extract(page, "console"):
         lines = body.splitlines()
         if language == "console":
             lines = [line[2:] for line in lines if line.startswith("$ ")]
@@ -103,10 +109,17 @@ def run_block(lines: list[str], leasehold: str, directory: Path) -> None:
             sys.exit(f"the job {job} did not run")
 
 
+def example_command(command: str) -> str:
+    """Only the full run builds the library again for an example's extra features. The workspace's build has them."""
+    if "--features" in command and os.environ.get("CI_FULL") != "1":
+        return re.sub(r" (-p|--features) \S+", "", command)
+    return " ".join([command, *UNOPTIMIZED])
+
+
 def main() -> None:
     leasehold = str(Path(sys.argv[1]).resolve(strict=True))
     pages = {page: page.read_text() for pattern in PAGES for page in sorted(ROOT.glob(pattern))}
-    all_blocks = [(page, lines) for page, text in pages.items() for lines in blocks(text)]
+    all_blocks = [(page, lines) for page in pages for lines in blocks(page)]
     examples = sorted({command for text in pages.values() for command in re.findall(EXAMPLE, text)})
     if not all_blocks or not examples:
         sys.exit("found no commands in the pages")
@@ -116,7 +129,7 @@ def main() -> None:
             run_block(lines, leasehold, Path(directory))
     for command in examples:
         print("$", command, flush=True)
-        run(" ".join([command, *UNOPTIMIZED]), ROOT, {"CARGO_TERM_QUIET": "true"})
+        run(example_command(command), ROOT, {"CARGO_TERM_QUIET": "true"})
 
 
 if __name__ == "__main__":

@@ -4,11 +4,12 @@ use std::fs;
 use std::path::Path;
 
 use crate::Result;
+use crate::blocks::{Block, blocks};
 use crate::spawn::WRAPPER;
 
-/// The pages whose `ignore` examples need other dependencies. A project outside the workspace compiles them:
-/// `tests/libraries`, `tests/switching` and the crate that `.ci/testcontainers` creates.
-const PAGES_WITH_OWN_PROJECT: [&str; 6] = [
+/// The pages whose `ignore` examples need other dependencies. `tests/libraries` and `tests/switching` compile them,
+/// except for the [`container_tests`].
+const PAGES_WITH_OWN_CHECK: [&str; 6] = [
     "docs/fencing.md",
     "docs/handlers.md",
     "docs/reference/monitoring.md",
@@ -44,6 +45,14 @@ pub(crate) fn examples(root: &Path, source: &str) -> Result<Vec<Example>> {
     }
 }
 
+/// Returns the tests of "Testing with Redis", marked as ignored.
+pub(crate) fn container_tests(root: &Path) -> Result<String> {
+    let page = fs::read_to_string(root.join("docs/reference/testcontainers.md"))?;
+    let tests = blocks(page.lines()).into_iter().filter(|block| block.tags.contains(&"ignore"));
+    let code = tests.flat_map(|block| block.lines).collect::<Vec<_>>().join("\n");
+    Ok(code.replace("#[tokio::test", "#[ignore = \"needs Docker\"] #[tokio::test"))
+}
+
 /// Returns the text of a doc comment, or an empty string for any other line.
 fn doc_comment(line: &str) -> &str {
     let line = line.trim_start();
@@ -51,15 +60,10 @@ fn doc_comment(line: &str) -> &str {
 }
 
 fn code_blocks<'a>(source: &str, lines: impl Iterator<Item = &'a str>) -> Result<Vec<Example>> {
-    let mut lines = lines.map(str::trim_start).zip(1..);
     let mut examples = Vec::new();
-    while let Some((text, line)) = lines.next() {
-        let Some(tags) = text.strip_prefix("```") else { continue };
-        let block = lines.by_ref().map(|(text, _)| text).take_while(|text| !text.starts_with("```"));
-        let code = block.map(reveal).collect::<Vec<_>>().join("\n");
-
-        let tags: Vec<_> = tags.split(',').map(str::trim).collect();
-        if tags.contains(&"ignore") && !PAGES_WITH_OWN_PROJECT.contains(&source) {
+    for Block { line, tags, lines } in blocks(lines) {
+        let code = lines.into_iter().map(str::trim_start).map(reveal).collect::<Vec<_>>().join("\n");
+        if tags.contains(&"ignore") && !PAGES_WITH_OWN_CHECK.contains(&source) {
             return Err(format!("{source}:{line}: nothing compiles this `ignore` example").into());
         }
         // As in rustdoc, a block without a language is Rust.

@@ -2,6 +2,7 @@
 //! and the whole programs also in a form that the tests can run.
 
 mod adaptations;
+mod blocks;
 mod extract;
 mod programs;
 mod spawn;
@@ -40,6 +41,7 @@ fn main() -> Result<()> {
         }
     }
     programs.write(&out)?;
+    fs::write(out.join("containers.rs"), extract::container_tests(&root)?)?;
     let index = quote! {
         #(#modules)*
         pub const SPAWNED: &[(&str, &str)] = &[#(#spawned),*];

@@ -13,6 +13,11 @@ mod spawn;
 mod web_services;
 mod work;
 
+/// The tests that "Testing with Redis" shows. `.ci/testcontainers` runs them.
+mod containers {
+    include!(concat!(env!("OUT_DIR"), "/containers.rs"));
+}
+
 use std::time::Duration;
 
 include!(concat!(env!("OUT_DIR"), "/list.rs"));
