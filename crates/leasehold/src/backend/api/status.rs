@@ -30,8 +30,8 @@ pub(crate) struct ShardStatus {
     pub(crate) run_id: Option<RunId>,
     /// The measured round-trip time.
     pub(crate) round_trip: Duration,
-    /// When the latest request that the server has answered without an error was sent. `None` if a reply for one lock
-    /// shows nothing about the others.
+    /// When the latest script call that has succeeded was sent. `None` if a reply for one lock shows nothing
+    /// about the others.
     pub(crate) answered_at: Option<Moment>,
     /// When a reply was last late while requests were waiting for room in the window.
     pub(crate) overloaded_at: Option<Moment>,

@@ -52,7 +52,7 @@ pub(crate) struct Links {
     round_trip: AtomicU64,
     /// How long the latest reply took, in microseconds. Unlike `round_trip`, it rises as soon as the link becomes slow.
     latest_delay: AtomicU64,
-    /// When the latest request that has been answered without an error was sent, in microseconds.
+    /// When the latest script call that has succeeded was sent, in microseconds.
     answered_at: AtomicU64,
     /// Notified at every sign that the server may have been replaced.
     trouble: Arc<Notify>,
@@ -248,8 +248,8 @@ impl Links {
             self.note_overdue(session, sent);
             reply.await
         };
-        // A demoted server still sends errors and redirections, so those do not show that it is serving its locks.
-        if result.is_ok() {
+        // A demoted server still sends errors and answers `PING`, so those do not show that it is serving its locks.
+        if result.is_ok() && matches!(command, "EVALSHA" | "EVAL") {
             self.answered_at.fetch_max(sent.as_micros(), Ordering::Relaxed);
         }
         if is_reply(&result) {

@@ -16,7 +16,7 @@ use crate::types::{Busy, Remaining};
 pub(super) enum Missing {
     /// A newer reply about its own lock.
     NewsOfLock,
-    /// Only a recent reply from its server, to any request.
+    /// Only a recent reply from its server, about any lock.
     ReplyOfServer(Arc<SharedRecheck>),
 }
 
