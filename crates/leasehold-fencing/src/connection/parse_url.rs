@@ -7,7 +7,14 @@ use url::Url;
 /// Returns a configuration that has TLS if `url` asks for it. No error quotes the URL, which may contain a password.
 pub(crate) fn parse_url(url: &str) -> Result<Config, Error> {
     // fred uses the same parser, so both see the scheme in lower case and without white space.
-    let url = Url::parse(url).map_err(|error| invalid(&error.to_string()))?;
+    let url = Url::parse(url)
+        .map_err(|error| invalid(&format!("{error}; write redis://user:password@host:port")))?;
+    // The lock client accepts this parameter. fred ignores it, and would write to another database.
+    if url.query_pairs().any(|(name, value)| name == "db" && value != "0") {
+        return Err(invalid(
+            "the parameter `db` is not supported; put the database in the path, as in redis://host/1",
+        ));
+    }
     let suffix = ["redis", "valkey"].iter().find_map(|product| url.scheme().strip_prefix(product));
     match suffix {
         Some("s" | "s-cluster" | "s-sentinel") => with_tls(&url),

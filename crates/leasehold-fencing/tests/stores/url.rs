@@ -19,7 +19,8 @@ async fn an_invalid_url_is_refused_without_quoting_its_password() {
         (format!("secret:secret@{address}"), "scheme"),
         ("rediss+unix://:secret@localhost/missing.sock".to_owned(), "scheme"),
         (format!("redis://:secret@{address}?ssl=true"), "rediss://"),
-        (format!("redis://user:secret/secret@{address}"), "port"),
+        (format!("redis://:secret@{address}?db=5"), "in the path"),
+        (format!("redis://user:secret/secret@{address}"), "invalid port"),
         (format!("redis-cluster://{address}?node=:secret@{address}"), "cluster node"),
     ] {
         let error = Issuer::connect_url(&url).await.unwrap_err();
