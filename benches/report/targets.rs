@@ -56,7 +56,7 @@ const TARGETS: &[Target] = &[
         [ORDERS, AFTER_STALL, "Full rate after"],
         AtMost(3.0),
     )
-    .cause("The server is near its limit at this rate even without a stall."),
+    .cause("The server is past its limit at this rate even without a stall."),
     Target::new("The same on a small cluster", [CLUSTER_ORDERS, AFTER_STALL, "Full rate after"], AtMost(3.0))
         .cause("The shards are past their limit at this rate even without a stall."),
     // Hot locks
