@@ -13,9 +13,10 @@ use leasehold_tests::store::Store;
 use super::fleet::{Fleet, Setup};
 use crate::compat::timeout::finish;
 
-/// The script with which [`Store`] checks tokens, after the fragment that it includes. Java runs it too.
+/// The script with which [`Store`] checks tokens, after the fragments that it includes. Java runs it too.
 const FENCED: &str = concat!(
     include_str!("../../../../crates/leasehold-fencing/src/lua/mark.lua"),
+    include_str!("../../../../crates/leasehold-fencing/src/lua/command_size.lua"),
     include_str!("../../../../crates/leasehold-fencing/src/redis/fenced.lua")
 );
 
