@@ -1,4 +1,4 @@
-//! Parses a URL with fred's parser, which by itself falls back to plain TCP whenever it cannot provide TLS.
+//! Parses a URL with fred's parser, and prevents its fallback to plain TCP when TLS is unavailable.
 
 use fred::error::{Error, ErrorKind};
 use fred::types::config::Config;
