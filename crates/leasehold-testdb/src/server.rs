@@ -103,13 +103,18 @@ impl SharedServer {
     }
 }
 
+/// Returns the path of `PgBouncer`, or prints a notice and returns `None` if it is not installed.
+pub fn find_pgbouncer() -> Option<PathBuf> {
+    let program = which("pgbouncer");
+    if program.is_none() {
+        skip_missing("PgBouncer is missing; install the package `pgbouncer`");
+    }
+    program
+}
+
 /// Starts `PgBouncer` in transaction mode in front of the server at `host` and `port`. It uses its idle
 /// sessions in rotation, so consecutive transactions of a client run in different sessions.
-pub fn pgbouncer(host: &str, port: u16) -> Option<Server> {
-    let Some(program) = which("pgbouncer") else {
-        skip_missing("PgBouncer is missing; install the package `pgbouncer`");
-        return None;
-    };
+pub fn pgbouncer(program: &Path, host: &str, port: u16) -> Server {
     let directory = std::env::temp_dir().join(unique_name("leasehold"));
     let account = Account::unprivileged("postgres");
     run(account.command(Path::new("mkdir")).arg(&directory));
@@ -120,9 +125,9 @@ pub fn pgbouncer(host: &str, port: u16) -> Option<Server> {
          pool_mode = transaction\nserver_round_robin = 1\nignore_startup_parameters = extra_float_digits\n"
     );
     std::fs::write(directory.join("pgbouncer.ini"), config).unwrap();
-    let mut pgbouncer = account.supervised(&program, "KILL", &directory);
+    let mut pgbouncer = account.supervised(program, "KILL", &directory);
     let url = format!("postgres://postgres@localhost/postgres?host={path}");
-    Some(Server::spawn(pgbouncer.arg(directory.join("pgbouncer.ini")), directory.join(".s.PGSQL.5432"), url))
+    Server::spawn(pgbouncer.arg(directory.join("pgbouncer.ini")), directory.join(".s.PGSQL.5432"), url)
 }
 
 fn postgres(directory: &Path) -> Option<Server> {

@@ -14,10 +14,12 @@ const INCREMENT: &str = "UPDATE register SET value = value + 1 WHERE name = $1";
 /// An application avoids named statements either by disabling the cache or with `persistent(false)`.
 #[tokio::test]
 async fn works_wherever_plain_transactions_work() {
+    // Only this test needs PgBouncer, so it must report that even if PostgreSQL is missing too.
+    let Some(program) = server::find_pgbouncer() else { return };
     let Some((direct, _database)) = databases::postgres().await else { return };
     let target = direct.connect_options();
     let host = target.get_socket().map_or(target.get_host(), |socket| socket.to_str().unwrap());
-    let Some(pgbouncer) = server::pgbouncer(host, target.get_port()) else { return };
+    let pgbouncer = server::pgbouncer(&program, host, target.get_port());
     let options = pgbouncer.url.parse::<PgConnectOptions>().unwrap().database(target.get_database().unwrap());
     for cache_capacity in [0, 100] {
         let options = options.clone().statement_cache_capacity(cache_capacity);
