@@ -13,12 +13,10 @@ use std::time::{Duration, Instant};
 use leasehold_fencing::{Gate, Token};
 
 fn main() {
-    #[cfg(feature = "postgres")]
     if sql::is_child() {
         return sql::measure_all();
     }
     gate();
-    #[cfg(feature = "postgres")]
     sql::ratios();
 }
 
@@ -70,7 +68,6 @@ fn gate() {
     );
 }
 
-#[cfg(feature = "postgres")]
 mod sql {
     use std::process::Command;
     use std::time::{Duration, Instant};
@@ -109,7 +106,6 @@ mod sql {
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         let runtime = builder.worker_threads(1).enable_all().build().expect("a runtime");
         runtime.block_on(measure_postgres());
-        #[cfg(all(feature = "mysql", feature = "sqlite"))]
         runtime.block_on(super::mariadb::measure());
     }
 
@@ -224,7 +220,6 @@ mod sql {
     }
 }
 
-#[cfg(all(feature = "postgres", feature = "mysql", feature = "sqlite"))]
 mod mariadb {
     use leasehold_fencing::{MySqlFence, Token};
     use sqlx::{AssertSqlSafe, MySqlPool, query, query_scalar, raw_sql};
