@@ -105,6 +105,15 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot renew its holds. Check its connection to the server.'
 
+      # To alert sooner for a class of requests, append `or leasehold_long_holds{over="1m", class="orders"} > 0`.
+      # To exclude a class that is held on purpose, write `{over="1h", class!="singleton"}`.
+      # `Lock::metrics_class` sets the class.
+      - alert: LeaseholdLongHold
+        expr: leasehold_long_holds{over="1h"} > 0
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has held a lock for over {{ $labels.over }}. `leasehold list` shows which.'
+
       # A short stall ends before this fires.
       - alert: LeaseholdServerOverloaded
         expr: increase(leasehold_unsent_calls_total[3m]) > 0

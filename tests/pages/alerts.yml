@@ -253,3 +253,19 @@ tests:
         expr: *firing
         exp_samples:
           - { labels: '{alertname="LeaseholdServerOverloaded"}', value: 1 }
+
+  - name: a hold of over an hour warns until it ends, and a shorter one does not
+    interval: 1m
+    input_series:
+      - { series: 'leasehold_long_holds{instance="stuck",over="10m"}', values: 1 1 1 0 }
+      - { series: 'leasehold_long_holds{instance="stuck",over="1h"}', values: _ 1 1 0 }
+      - { series: 'leasehold_long_holds{instance="job",over="1m"}', values: 1x3 }
+      - { series: 'leasehold_long_holds{instance="job",over="10m"}', values: 1x3 }
+    alert_rule_test:
+      - { eval_time: 0m, alertname: LeaseholdLongHold }
+      - eval_time: 1m
+        alertname: LeaseholdLongHold
+        exp_alerts:
+          - exp_labels: { instance: stuck, over: 1h, severity: warning }
+            exp_annotations: { summary: 'stuck has held a lock for over 1h. `leasehold list` shows which.' }
+      - { eval_time: 3m, alertname: LeaseholdLongHold }

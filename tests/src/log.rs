@@ -61,8 +61,18 @@ impl Log {
     /// Returns the lines at error level.
     #[must_use]
     pub fn errors(&self) -> Vec<String> {
+        self.at_level(Level::ERROR)
+    }
+
+    /// Returns the lines at warn level.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        self.at_level(Level::WARN)
+    }
+
+    fn at_level(&self, wanted: Level) -> Vec<String> {
         let lines = self.lines();
-        lines.iter().filter(|(level, _)| *level == Level::ERROR).map(|(_, line)| line.clone()).collect()
+        lines.iter().filter(|(level, _)| *level == wanted).map(|(_, line)| line.clone()).collect()
     }
 
     fn lines(&self) -> MutexGuard<'_, Vec<(Level, String)>> {

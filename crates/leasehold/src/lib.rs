@@ -61,6 +61,7 @@ macro_rules! behaves_like {
 /// [ACL]: ErrorKind::Denied
 /// [fence]: leasehold_fencing
 /// [lease]: Lock::renewed
+/// [nested call]: Held::scope
 /// [order]: Lock::acquire
 /// [request handlers]: Lock::run_spawned
 /// [an error type of your own]: Done::into_result

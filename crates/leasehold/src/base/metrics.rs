@@ -93,6 +93,11 @@ pub(crate) fn hold_ended(class: &Class, clock: &Clock, since: Moment) {
     record!(histogram!("leasehold_hold_seconds", class.labels(&[])).record(seconds_since(clock, since)));
 }
 
+/// `over` is the label of an age that a hold has passed.
+pub(crate) fn long_holds_changed(class: &Class, over: &'static str, by: i8) {
+    record!(gauge!("leasehold_long_holds", class.labels(&[("over", over)])).increment(by));
+}
+
 pub(crate) fn lost(class: &Class, reason: LostReason) {
     let reason = match reason {
         LostReason::Expired => "expired",

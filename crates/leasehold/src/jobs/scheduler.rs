@@ -58,7 +58,7 @@ impl Lock {
             Some(schedule) => schedule.clone(),
         };
         // `min_hold` could keep the lock taken past the next occurrence.
-        let planner = Planner::new(self.without_min_hold(), slot, schedule);
+        let planner = Planner::new(self.without_min_hold().for_standby(), slot, schedule);
         Ok(Scheduler { planner, last_run: None, retries_all: false, delay: Duration::ZERO })
     }
 }

@@ -208,9 +208,10 @@ impl Election {
     pub async fn campaign(&self, value: &str) -> Result<Leadership, Error> {
         self.check_candidate(value)?;
         let deadline = Deadline::start(&self.lock);
+        let lock = self.lock.for_standby();
         let mut failures = 0_u32;
         loop {
-            let guard = deadline.apply(&self.lock).acquire().await?;
+            let guard = deadline.apply(&lock).acquire().await?;
             match deadline.reply(Box::pin(Leadership::begin(guard, value, self.lock.spec.lease))).await {
                 Err(error) if may_campaign_again(&error) && !deadline.has_passed() => {
                     deadline.cut_off(self.lock.driver.context.back_off(failures)).await.ok_or(error)?;

@@ -16,6 +16,8 @@ use crate::types::{ClientHolder, Error, ErrorKind, Evicted, HandOff, Seen, StopO
 /// request handler. [`acquire`](Self::acquire) returns a guard instead. To limit the wait, call
 /// [`max_wait`](Self::max_wait) or [`no_wait`](Self::no_wait) first.
 ///
+/// A nested call for the same lock waits for itself, unless it is made inside [`Held::scope`](crate::Held::scope).
+///
 /// A `Lock` is only a name and options; creating it sends nothing. Options that can be invalid return a `Result`, so
 /// that a mistake is reported where it is made.
 ///
@@ -53,6 +55,11 @@ impl Lock {
     /// Returns a handle that requests `share`. The other primitives are built from such handles.
     pub(crate) fn for_share(&self, share: Share) -> Self {
         self.clone().with(|spec| spec.share = share)
+    }
+
+    /// Returns a handle for a caller that is expected to wait for as long as another instance works.
+    pub(crate) fn for_standby(&self) -> Self {
+        self.clone().with(|spec| spec.is_standby = true)
     }
 
     /// Returns the lock's name, including the prefix.

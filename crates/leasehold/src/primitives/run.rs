@@ -15,6 +15,8 @@ impl Lock {
     /// a timer is late. Tasks and threads that it has spawned keep running, so give them
     /// [`Held::cancellation_token`], and send the [`token`](Held::token) with every write.
     ///
+    /// If `work` takes this lock again, it waits for itself, unless it does so inside [`Held::scope`].
+    ///
     /// `work` runs in a `tracing` span named `hold`, which has the fields `lock` and `token`. Its level is `INFO` and
     /// its target is `leasehold::hold`.
     ///
@@ -102,6 +104,8 @@ impl Lock {
     ///
     /// By default it waits without a limit, and keeps retrying with backoff while the server is unreachable. See
     /// [`Lock`] for an example.
+    ///
+    /// A caller that already holds this lock waits for itself, unless it is inside [`Held::scope`].
     ///
     /// # Errors
     ///

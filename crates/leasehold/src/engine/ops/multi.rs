@@ -109,12 +109,15 @@ pub(crate) async fn try_acquire_all(
 /// Gives holds that were acquired on [provisional](Spec::provisional) terms the lease kind and limit of `spec`, from
 /// now. This sends no request, so the caller must have just renewed a fixed lease for it to have its full length.
 pub(crate) fn start_terms<'a>(context: &Context, records: impl Iterator<Item = &'a Record>, spec: &Spec) {
-    let limit = spec.limit(context.now());
+    let now = context.now();
+    let limit = spec.limit(now);
     for record in records {
         context.table().update_hold(record.owner.count, |hold| {
             hold.schedule.set_kind(spec.lease_kind);
             record.set_limit(limit.clone());
             record.set_min_hold(spec.min_hold);
+            // The hold may have counted as long while it had no limit.
+            hold.ages.update(record, spec.lease_kind, now);
         });
     }
     // The new terms may need the renewal task's attention before it plans to wake.

@@ -5,6 +5,7 @@ mod crowd;
 mod holders;
 mod lateness;
 mod limit;
+mod long_hold;
 mod pending_releases;
 mod phase;
 mod record;
@@ -26,6 +27,7 @@ pub(super) use cleanup_queue::{CleanupQueue, HoldEnding, LeaveCause, ReleaseJob,
 pub(super) use crowd::{Crowd, Crowds, Message, Room, SharedRecheck, Unserved, UnservedCall, Weight};
 pub(super) use holders::HolderKey;
 pub(super) use lateness::Lateness;
+pub(super) use long_hold::CountedAges;
 pub(super) use pending_releases::PendingReleases;
 pub(crate) use record::Record;
 pub(super) use renewal_queue::MAX_BATCH;

@@ -185,6 +185,11 @@ impl Record {
         self.status.lock().deadline
     }
 
+    /// Returns `true` if the hold has a `max_hold` or a `stall_after`.
+    pub(super) fn has_limit(&self) -> bool {
+        self.limit_check_at() != Moment::NEVER
+    }
+
     /// Returns when the renewal task must check the hold's limits.
     pub(super) fn limit_check_at(&self) -> Moment {
         self.status.lock().limit.check_at()

@@ -25,6 +25,8 @@ pub(crate) struct Spec {
     pub(crate) max_waiters: u32,
     /// A grant is claimed before the caller gets its guard.
     pub(crate) confirm_first: bool,
+    /// The caller is a candidate or a scheduler, for which a wait of any length is normal.
+    pub(crate) is_standby: bool,
     /// The label, host and process ID that other clients see.
     pub(crate) holder_info: String,
     /// The label of the lock's metrics.
@@ -44,6 +46,7 @@ impl Spec {
             min_hold: Duration::ZERO,
             max_waiters: 0,
             confirm_first: false,
+            is_standby: false,
             holder_info,
             class: Class::default(),
         }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::holders::{HolderKey, Holders};
+use super::long_hold::CountedAges;
 use super::record::Record;
 use super::renewal_queue::{RenewalQueue, bucket_end};
 use super::spawned::Lifecycle;
@@ -38,6 +39,8 @@ pub(crate) struct Hold {
     pub(crate) tracked: bool,
     /// Identifies the lock and the task that is assumed to own the guard. It is the hold's entry in `Table::holders`.
     pub(crate) holder: HolderKey,
+    /// What the hold has added to the gauge of long holds.
+    pub(crate) ages: CountedAges,
 }
 
 impl Hold {
@@ -103,14 +106,15 @@ impl Table {
 
     /// Removes an owner from the table and from all indexes.
     pub(crate) fn remove(&mut self, owner: u64) -> Option<OwnerState> {
-        let state = self.owners.remove(&owner)?;
-        match &state {
+        let mut state = self.owners.remove(&owner)?;
+        match &mut state {
             OwnerState::Held(hold) => {
                 self.renewals.remove(hold.wake_at(), owner);
                 if hold.tracked {
                     self.tracked.remove(&hold.record.keys, owner);
                 }
                 self.holders.remove(hold.holder);
+                hold.ages.clear(&hold.record.class);
                 metrics::hold_ended(&hold.record.class, &self.clock, hold.record.acquired_at);
             }
             OwnerState::HandedOff(record) => self.renewals.remove(record.deadline(), owner),
@@ -259,6 +263,7 @@ fn advance(hold: &mut Hold, now: Moment, horizon: Moment, tracked: &mut Tracked,
             let keys = &record.keys;
             let owner = record.owner;
             let lease = schedule.begin_request(now);
+            hold.ages.update(record, schedule.kind(), now);
             // Tracking starts with a hold's first request. If the client already tracks its maximum number of holds,
             // `insert` returns `false`, and the next renewal tries again.
             if !hold.tracked {

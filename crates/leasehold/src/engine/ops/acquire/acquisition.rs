@@ -15,7 +15,7 @@ use crate::engine::ops::retry::may_retry;
 use crate::engine::ops::time_limit::TimeLimit;
 use crate::engine::state::waitlist::{FullLease, PendingAcquire, Purpose, RequestEnd, Stage, Win};
 use crate::engine::state::{
-    Hold, HolderKey, LeaveCause, Record, Spec, TRACKING_DELAY, Unserved, UnservedCall, Weight,
+    CountedAges, Hold, HolderKey, LeaveCause, Record, Spec, TRACKING_DELAY, Unserved, UnservedCall, Weight,
 };
 use crate::lease::{self, Schedule};
 use crate::types::{Busy, Error, ErrorKind, Phase};
@@ -428,6 +428,7 @@ impl<'a> Acquisition<'a> {
             tracked: false,
             // Identifies the current task, so that `mark_blocked` can warn if it waits for its own lock.
             holder: HolderKey::current(&spec.keys),
+            ages: CountedAges::default(),
         });
         drop(table);
         if self.is_blocked {

@@ -6,6 +6,7 @@ mod claim;
 mod crowd_busy;
 mod inherit;
 mod local_wait;
+mod long_wait;
 pub(crate) mod pass;
 pub(crate) mod progress;
 mod retry_log;

@@ -23,6 +23,7 @@ use super::acquisition::{Accepted, Acquired, Acquisition};
 use super::claim::accept_win;
 use super::inherit;
 use super::local_wait::{self, LocalWait};
+use super::long_wait::LongWait;
 use super::progress::{OnWait, Progress};
 use super::retry_log::{log_failed_request, log_unusable_hold};
 use super::try_acquire::try_now;
@@ -321,7 +322,7 @@ async fn withdraw_at_limit(
     Ok(())
 }
 
-/// Sleeps until the owner has a result. Meanwhile, it tells `progress` of the holder.
+/// Sleeps until the owner has a result. Meanwhile, it tells `progress` of the holder, and warns of a long wait.
 fn next_turn(
     acquisition: &Acquisition<'_>,
     mut progress: Option<&mut Progress<'_>>,
@@ -332,7 +333,11 @@ fn next_turn(
         let effects = table.waitlist.on_caller_running(&spec.keys, context.now());
         let turn = table.waitlist.poll_turn(owner.count, task.waker());
         let busy = progress.as_ref().and_then(|_| table.waitlist.get(owner.count)?.busy().cloned());
+        let long_wait = LongWait::take(acquisition, &mut table);
         waitlist::unlock_and_apply(context, table, effects);
+        if let Some(warning) = long_wait {
+            warning.log(acquisition);
+        }
         let turn = turn.ok_or_else(|| acquisition.closed_error())?;
         if let (Poll::Pending, Some(progress), Some(busy)) = (&turn, &mut progress, busy) {
             progress.report(&busy);

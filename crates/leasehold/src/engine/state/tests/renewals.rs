@@ -15,6 +15,7 @@ fn insert_with(table: &mut Table, spec: &Spec, owner: u64) -> bool {
         schedule,
         unclaimed: None,
         tracked: false,
+        ages: CountedAges::default(),
     })
 }
 

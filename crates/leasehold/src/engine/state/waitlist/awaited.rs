@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use super::callers::Callers;
+use super::long_wait::BlockingHold;
 use super::lost_races::LostRaces;
 use crate::backend::api::Ticket;
 use crate::base::{Keys, Kind, Moment};
@@ -42,6 +43,8 @@ pub(crate) struct AwaitedLock {
     /// Whether another library held the lock at the last reply. Such a library makes no hand-over, so an invalidation
     /// triggers a recheck.
     pub(super) is_foreign: bool,
+    /// Decides when a waiter warns of a long wait.
+    pub(super) blocking_hold: BlockingHold,
     /// Decides when to send requests without a pause, because another library's clients keep taking the lock first.
     pub(super) lost_races: LostRaces,
     /// When the next recheck is due, which is also the lock's key in `AwaitedLocks::timers`. `None` until the timer is first

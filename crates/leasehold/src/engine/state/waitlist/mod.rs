@@ -5,6 +5,7 @@
 
 mod awaited;
 mod callers;
+mod long_wait;
 mod lost_races;
 mod pending;
 mod recheck;

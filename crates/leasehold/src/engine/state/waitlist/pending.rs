@@ -47,6 +47,8 @@ pub(crate) struct PendingAcquire {
     former_owners: Box<[u64]>,
     /// Whether to store a sighting while queued. Most waiters never read it, and there may be many of them.
     pub(super) wants_busy: bool,
+    /// Whether the call logs a warning if one hold blocks it for long.
+    pub(super) warns_of_long_wait: bool,
     /// The error of the latest request, if it failed. A call that times out reports it instead of a busy lock.
     pub(super) error: Option<Box<BackendError>>,
     /// Set while the owner is a delegate, which waits for the calls of this crowd.
@@ -215,6 +217,7 @@ impl PendingAcquire {
             sighting: None,
             former_owners: Box::default(),
             wants_busy: true,
+            warns_of_long_wait: false,
             error: None,
             crowd: None,
             joined: None,
@@ -222,9 +225,10 @@ impl PendingAcquire {
         }
     }
 
-    /// Returns an owner that does not store who holds the lock while it is queued.
+    /// Returns an owner that does not store who holds the lock while it is queued. Its caller never learns of the
+    /// holder, so it warns of a long wait, unless it is a standby.
     pub(crate) fn without_sightings(spec: Arc<Spec>) -> Self {
-        Self { wants_busy: false, ..Self::new(spec) }
+        Self { wants_busy: false, warns_of_long_wait: !spec.is_standby, ..Self::new(spec) }
     }
 
     pub(crate) fn delegate(spec: Arc<Spec>, crowd: Arc<Crowd>) -> Self {
@@ -241,6 +245,7 @@ impl PendingAcquire {
             sighting: self.sighting.clone(),
             former_owners: std::iter::once(owner).chain(earlier).collect(),
             wants_busy: self.wants_busy,
+            warns_of_long_wait: self.warns_of_long_wait,
             error: self.error.clone(),
             is_spawned_work: self.is_spawned_work,
             crowd: self.crowd.clone(),
@@ -258,8 +263,8 @@ impl PendingAcquire {
         // The owner is still queued if its withdrawal has failed. `Known` becomes `Unknown`, because `wrote_nothing`
         // would otherwise cancel the release if the try finds the lock busy.
         let residue = if self.residue == ServerResidue::None { self.residue } else { ServerResidue::Unknown };
-        let Self { spec, is_spawned_work, former_owners, joined, .. } = self;
-        Self { residue, former_owners, joined, is_spawned_work, ..Self::new(spec) }
+        let Self { spec, is_spawned_work, former_owners, joined, warns_of_long_wait, .. } = self;
+        Self { residue, former_owners, warns_of_long_wait, joined, is_spawned_work, ..Self::new(spec) }
     }
 
     pub(crate) fn spec(&self) -> &Arc<Spec> {

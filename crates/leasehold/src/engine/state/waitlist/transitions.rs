@@ -11,6 +11,7 @@ use tracing::{debug, trace};
 
 use super::awaited::{AwaitedLock, AwaitedLocks, position};
 use super::callers::Callers;
+use super::long_wait::{BlockingHold, HoldId, ReportedHolds};
 use super::pending::{
     Failure, FullLease, Joined, PendingAcquire, Purpose, RequestEnd, ServerResidue, Stage, Turn, Win,
 };
@@ -33,6 +34,7 @@ pub(crate) struct Waitlist {
     pub(super) owners: BTreeMap<u64, Box<PendingAcquire>>,
     pub(super) locks: AwaitedLocks,
     vacated: VacatedTickets,
+    reported_holds: ReportedHolds,
     /// The transitions since the invariants were last checked.
     #[cfg(test)]
     pub(super) unchecked_transitions: std::cell::Cell<usize>,
@@ -141,6 +143,9 @@ impl Waitlist {
         let owner = request.owner.count;
         let is_queue_lost =
             request.was_queued && result.is_ok_and(|reply| shows_lost_queue(&reply.body, keys.kind()));
+        let long_waiter =
+            result.ok().and_then(|reply| self.observe_holder(request, &reply.body, conditions.now));
+        let mut effects = Effects::wake(long_waiter);
         let pending = self.owners.get_mut(&owner);
         if let Some(lock) = self.locks.get_mut(keys) {
             // An anchor is valid for one server process's clock, so none is stored if that process is unknown.
@@ -155,9 +160,9 @@ impl Waitlist {
             lock.queue_uncertain |=
                 (is_queue_lost && pending.is_none()) || (request.was_queued && result.is_err());
         }
-        let Some(pending) = pending else { return (Effects::default(), None) };
+        let Some(pending) = pending else { return (effects, None) };
         pending.end_request(result.err());
-        let mut effects = Effects::wake(pending.waker.take());
+        effects.wakers.extend(pending.waker.take());
         let recheck_at = match result {
             Ok(reply) => self.apply_reply(request, reply, conditions),
             Err(error) => self.apply_error(request, error, conditions),
@@ -366,6 +371,49 @@ impl Waitlist {
     /// Returns an owner to `Waiting`, after a failure or a win that its caller could not use.
     pub(crate) fn resume(&mut self, owner: u64) {
         self.set_stage(owner, Stage::Waiting);
+    }
+}
+
+/// Warning of a long wait.
+impl Waitlist {
+    /// Records the holder in a reply. If a warning is due, returns the waker of a caller that can log it.
+    fn observe_holder(&mut self, request: &Request, reply: &AcquireReply, now: Moment) -> Option<Waker> {
+        let AcquireReply::Queued { contention, .. } = reply else { return None };
+        let keys = &request.spec.keys;
+        let lock = self.locks.get_mut(keys)?;
+        let hold = lock.blocking_hold.observe(HoldId::of(keys.kind(), contention), now)?;
+        // The first waiter sends the rechecks. A search after each new call's reply would take quadratic time.
+        let is_first = lock.waiting().next() == Some(request.owner.count);
+        if !is_first || self.reported_holds.contains(hold) {
+            return None;
+        }
+        // A future that is no longer polled has no waker after its first wake-up, so it is skipped from then on.
+        let waker = lock.waiting().find_map(|owner| {
+            let pending = self.owners.get_mut(&owner).filter(|pending| pending.warns_of_long_wait)?;
+            pending.waker.take()
+        })?;
+        let sighting = Sighting { busy: contention.clone(), at: request.first_sent };
+        lock.blocking_hold = BlockingHold::Due(hold, Box::new(sighting));
+        Some(waker)
+    }
+
+    /// Returns the holder of which the caller of `owner` must warn now, if any. The call has begun at `started`.
+    ///
+    /// `may_warn` is the rate limit. If it refuses, the warning stays due.
+    pub(crate) fn take_long_wait(
+        &mut self,
+        owner: u64,
+        started: Moment,
+        may_warn: impl FnOnce() -> bool,
+    ) -> Option<Busy> {
+        let pending =
+            self.owners.get(&owner).filter(|pending| pending.warns_of_long_wait && pending.is_waiting())?;
+        let lock = self.locks.get_mut(&pending.spec.keys)?;
+        let (hold, busy) = lock.blocking_hold.due_for(started).filter(|_| may_warn())?;
+        let busy = busy.clone();
+        lock.blocking_hold = BlockingHold::Reported(hold);
+        self.reported_holds.insert(hold);
+        Some(busy)
     }
 }
 
@@ -622,6 +670,7 @@ impl Waitlist {
         pending.crowd = None;
         pending.joined = None;
         pending.wants_busy = call.wants_busy;
+        pending.warns_of_long_wait = call.warns_of_long_wait;
         pending.is_spawned_work = call.is_spawned_work;
         Some((win, std::mem::replace(&mut pending.spec, call.spec)))
     }

@@ -9,6 +9,7 @@ mod cancel;
 mod cost;
 mod groups;
 mod long_queue;
+mod long_wait;
 mod nested_permits;
 mod outage;
 mod polling;

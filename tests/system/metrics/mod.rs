@@ -2,7 +2,10 @@
 //!
 //! The test has its own process, because only a global recorder receives the metrics of the background thread.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod stuck_locks;
+mod totals;
+
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
@@ -11,69 +14,39 @@ use leasehold_fencing::Reissue;
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{Limited, acquire_free, client, own_process, until_push_works};
-use metrics_util::debugging::{DebugValue, DebuggingRecorder, Snapshotter};
+
+use self::totals::Totals;
 
 /// Long enough to survive a stall on a busy machine. The test waits for a third of it.
 const LEASE: Duration = Duration::from_secs(12);
 /// Reached only if the test fails.
 const SOON: Duration = Duration::from_secs(40);
 
-/// Running totals of all metrics. They are needed because each snapshot resets the recorder's values.
-struct Totals {
-    snapshotter: Snapshotter,
-    sums: BTreeMap<String, f64>,
-}
-
-impl Totals {
-    /// Returns the value of a counter or a gauge, or the number of samples in a histogram.
-    fn get(&mut self, metric: &str) -> f64 {
-        for (key, _, _, value) in self.snapshotter.snapshot().into_vec() {
-            let key = key.key();
-            let labels: Vec<_> =
-                key.labels().map(|label| format!("{}={}", label.key(), label.value())).collect();
-            let sum = self.sums.entry(format!("{}{{{}}}", key.name(), labels.join(","))).or_default();
-            *sum += match value {
-                DebugValue::Counter(count) => f64::from(u32::try_from(count).unwrap()),
-                DebugValue::Gauge(level) => level.into_inner(),
-                DebugValue::Histogram(samples) => f64::from(u32::try_from(samples.len()).unwrap()),
-            };
-        }
-        self.sums.get(metric).copied().unwrap_or_default()
-    }
-
-    async fn wait_for(&mut self, metric: &str, count: f64) {
-        let description = format!("{metric} is at {count}");
-        eventually(&description, SOON, async || (self.get(metric) - count).abs() < 0.5).await;
-    }
-
-    async fn wait_for_nonzero(&mut self, metric: &str) {
-        eventually(&format!("{metric} is above zero"), SOON, async || self.get(metric) > 0.5).await;
-    }
-
-    fn names(&self) -> BTreeSet<&str> {
-        self.sums.keys().filter_map(|metric| metric.split('{').next()).collect()
-    }
-}
-
 #[tokio::test]
 async fn each_metric_changes_and_is_documented() {
     own_process!();
-    let recorder = DebuggingRecorder::new();
-    let mut totals = Totals { snapshotter: recorder.snapshotter(), sums: BTreeMap::new() };
-    recorder.install().unwrap();
+    let mut totals = Totals::install();
     trigger_every_metric(&mut totals).await;
+    tokio::task::spawn_blocking(hold_for_two_minutes).await.unwrap();
+    totals.wait_for("leasehold_long_holds{over=1m}", 0.0).await;
 
-    let page = include_str!("../../docs/reference/monitoring.md");
+    let page = include_str!("../../../docs/reference/monitoring.md");
     let rows = page.lines().filter_map(|line| line.strip_prefix("| `leasehold_")?.split('`').next());
     let listed: BTreeSet<String> = rows.map(|name| format!("leasehold_{name}")).collect();
     assert_eq!(totals.names(), listed.iter().map(String::as_str).collect());
 
     // The command's tests check the metrics of jobs.
-    let words =
-        include_str!("../../docs/prometheus/alerts.yml").split(|c: char| !c.is_ascii_lowercase() && c != '_');
+    let words = include_str!("../../../docs/prometheus/alerts.yml")
+        .split(|c: char| !c.is_ascii_lowercase() && c != '_');
     for name in words.filter(|word| word.starts_with("leasehold_") && !word.starts_with("leasehold_job")) {
         assert!(listed.contains(name), "the alerts use the unknown metric {name}");
     }
+}
+
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn hold_for_two_minutes() {
+    let lock = leasehold::memory::Store::new().client().lock("a").unwrap();
+    lock.run(|_| tokio::time::sleep(Duration::from_secs(120))).await.unwrap().into_output().unwrap();
 }
 
 async fn trigger_every_metric(totals: &mut Totals) {
