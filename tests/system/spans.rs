@@ -1,5 +1,5 @@
-//! The tracing spans of acquisitions and of work. Each test has its own process, because the maximum level is
-//! global.
+//! What a `fmt` subscriber shows of acquisitions and of work. Each test has its own process, because the maximum level
+//! is global.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -7,10 +7,13 @@ use std::time::Duration;
 
 use leasehold::memory::Store;
 use leasehold::{Held, Schedule, Slot, blocking};
-use leasehold_tests::own_process;
+use leasehold_tests::{Limited, own_process};
+use tokio::time::{sleep, timeout};
 use tracing::subscriber::DefaultGuard;
 use tracing::{Instrument as _, Level, info, info_span};
 use tracing_subscriber::fmt::format::FmtSpan;
+
+const SECOND: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Default)]
 struct Log(Arc<Mutex<Vec<u8>>>);
@@ -33,9 +36,10 @@ impl Log {
     #[track_caller]
     fn assert_work_in_span(&self, lock: &str) {
         let log = self.take();
-        // A scheduler logs its next occurrence first.
+        // A scheduler and a leader log their start first.
+        let starts = ["the next occurrence of cron", "elected as the leader"];
         let first =
-            log.split_once('\n').filter(|(first, _)| first.starts_with("the next occurrence of cron"));
+            log.split_once('\n').filter(|(first, _)| starts.iter().any(|start| first.starts_with(start)));
         let line = first.map_or(&*log, |(_, rest)| rest);
         let token = line.trim_end().rsplit(' ').next().unwrap();
         assert_eq!(line, format!("hold{{lock={lock:?} token={token}}}: working with {token}\n"));
@@ -128,5 +132,93 @@ fn the_logs_of_blocking_work_carry_the_lock_and_the_token() -> anyhow::Result<()
     log.assert_work_in_span("once");
     client.election("leader")?.run("me", work)?.into_result()?;
     log.assert_work_in_span("leader");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wait_has_a_span_under_its_callers_until_it_ends() -> anyhow::Result<()> {
+    const OPENED: &str = "request:wait{lock=\"a\"}: new\n";
+    const CLOSED: &str = "request:wait{lock=\"a\"}: close\n";
+    own_process!(Ok(()));
+    let (log, _capture) = Log::capture(Level::INFO, FmtSpan::NEW | FmtSpan::CLOSE);
+    let request = info_span!("request");
+    let store = Store::new();
+    let holder = store.client().lock("a")?.acquire().await?;
+    assert_eq!(log.take(), "request: new\n", "a free lock needs no wait");
+    let lock = store.client().lock("a")?.max_wait(SECOND * 2);
+    let start_waiting = async || {
+        let mut call = Box::pin(lock.acquire().instrument(request.clone()));
+        assert!(timeout(SECOND, &mut call).await.is_err());
+        assert_eq!(log.take(), OPENED);
+        Some(call)
+    };
+
+    drop(start_waiting().await);
+    assert_eq!(log.take(), CLOSED);
+
+    assert!(start_waiting().await.unwrap().await.is_busy());
+    assert_eq!(log.take(), CLOSED);
+
+    let call = start_waiting().await.unwrap();
+    drop(holder);
+    let _guard = call.await?;
+    assert_eq!(log.take(), CLOSED);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn candidates_and_schedulers_wait_without_a_span() -> anyhow::Result<()> {
+    own_process!(Ok(()));
+    let (log, _capture) = Log::capture(Level::INFO, FmtSpan::NEW);
+    let store = Store::new();
+    let _holder = store.client().lock("a")?.acquire().await?;
+    let election = store.client().election("a")?;
+    tokio::spawn(async move { election.campaign("me").await });
+    let scheduler = store.client().lock("a")?.scheduler(Slot::cron(Schedule::new("* * * * *", "UTC")?))?;
+    tokio::spawn(scheduler.run(std::future::pending::<()>(), |held, _| work(held)));
+    sleep(SECOND * 90).await;
+    assert_eq!(store.waiters("a"), 2);
+    let log = log.take();
+    assert!(!log.contains(": new"), "{log}");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_warning_of_a_long_wait_is_in_the_span_of_the_callers_hold() -> anyhow::Result<()> {
+    own_process!(Ok(()));
+    let (log, _capture) = Log::capture(Level::INFO, FmtSpan::NONE);
+    let store = Store::new();
+    let _holder = store.client().lock("b")?.acquire().await?;
+    let client = store.client();
+    let inner = client.lock("b")?;
+    assert!(client.lock("a")?.run(|_| timeout(SECOND * 120, inner.acquire())).await?.output.is_err());
+    let line = log.take();
+    assert!(line.starts_with("hold{lock=\"a\"") && line.ends_with("lock=\"b\"\n"), "{line}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_leader_logs_each_term_with_its_token() -> anyhow::Result<()> {
+    own_process!(Ok(()));
+    let (log, _capture) = Log::capture(Level::INFO, FmtSpan::NONE);
+    let election = Store::new().client().election("a")?;
+    for _ in 0..2 {
+        let term = election.campaign("me").await?.term();
+        assert_eq!(log.take(), format!("elected as the leader lock=\"a\" token={term}\n"));
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscriber_for_errors_gets_one_line_for_three_failed_attempts() -> anyhow::Result<()> {
+    own_process!(Ok(()));
+    let (log, _capture) = Log::capture(Level::ERROR, FmtSpan::NONE);
+    let slot = Slot::cron(Schedule::new("@hourly", "UTC")?).attempts(3)?.retry_after(SECOND * 60)?;
+    let fail = async |_, _| Err(anyhow::anyhow!("disk full").context("no report"));
+    Store::new().client().lock("a")?.scheduler(slot)?.run(sleep(SECOND * 5_400), fail).await?;
+    assert_eq!(
+        log.take(),
+        "attempt 3 of a for 2026-01-01T01:00:00Z failed: \"no report: disk full\" lock=\"a\"\n"
+    );
     Ok(())
 }

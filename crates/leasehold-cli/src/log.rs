@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use nix::poll::{PollFd, PollFlags, poll};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
-use tracing_subscriber::filter::Targets;
+use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter};
 use tracing_subscriber::layer::SubscriberExt as _;
@@ -37,6 +37,9 @@ pub(crate) const INTERACTIVE: &str = "leasehold::interactive";
 /// The target with which the library logs a request to stop. The supervisor of a job logs it with more detail.
 const STOP: &str = "leasehold::stop";
 
+/// The library's targets that are not part of the command's output.
+const OMITTED: [&str; 3] = ["leasehold::long_wait", "leasehold::recovery", "leasehold::wait"];
+
 /// Starts logging events of `level` and above.
 pub(crate) fn start(level: Level, format: Format) {
     let schedule_level = level.max(Level::WARN);
@@ -45,7 +48,8 @@ pub(crate) fn start(level: Level, format: Format) {
         .with_default(level)
         .with_target(SCHEDULE, schedule_level)
         .with_target(INTERACTIVE, interactive_level)
-        .with_target(STOP, Level::ERROR);
+        .with_target(STOP, Level::ERROR)
+        .with_targets(OMITTED.map(|target| (target, LevelFilter::OFF)));
     let log = tracing_subscriber::fmt()
         .with_max_level(schedule_level)
         .with_ansi(false)

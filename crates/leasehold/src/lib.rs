@@ -17,6 +17,8 @@
 //!
 //! A lock's name is a Redis key. The prefix `lock:` keeps it apart from your data; see [`Client::lock`].
 //!
+//! The async methods need a tokio runtime. A program without one can use the feature `blocking`.
+//!
 //! Start with the [`guide`]. This page lists the names that most programs need, and the [modules](#modules) have the
 //! rest by topic. Those can also be imported from the crate root, as in `leasehold::Semaphore`.
 //!

@@ -2,6 +2,7 @@
 
 mod attempts;
 mod calendar;
+mod failure_levels;
 mod faults;
 mod jobs;
 mod periods;

@@ -51,6 +51,21 @@ async fn the_status_shows_a_shipped_order_a_busy_one_a_failure_and_an_outage() {
 }
 
 #[tokio::test]
+async fn the_handler_logs_the_librarys_warnings_unless_rust_log_hides_them() {
+    for (filter, is_logged) in [("", true), ("error", false)] {
+        let mut setup = Setup::new().await;
+        setup.set("RUST_LOG", filter);
+        let service = setup.start(Program::Handlers);
+        assert_eq!(service.status_of("GET /").await, 404);
+        setup.server.admin().await.call(&["CONFIG", "SET", "min-replicas-to-write", "1"]).await;
+        assert_eq!(service.status_of(SHIP).await, 503);
+        service.terminate();
+        let log = service.exited().await.unwrap();
+        assert_eq!(log.contains("the server is unavailable; retrying"), is_logged, "{log}");
+    }
+}
+
+#[tokio::test]
 async fn an_order_whose_caller_has_gone_finishes_under_its_lock_after_term() {
     for program in SERVICES {
         let (setup, service, _leader) = start(program).await;

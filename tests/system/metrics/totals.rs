@@ -24,8 +24,9 @@ impl Totals {
 
     /// Returns the value of a counter or a gauge, or the number of samples in a histogram.
     pub(super) fn get(&mut self, metric: &str) -> f64 {
-        for (key, _, _, value) in self.snapshotter.snapshot().into_vec() {
+        for (key, unit, help, value) in self.snapshotter.snapshot().into_vec() {
             let key = key.key();
+            assert!(help.is_some() && unit.is_none(), "{} needs a description without a unit", key.name());
             let labels: Vec<_> =
                 key.labels().map(|label| format!("{}={}", label.key(), label.value())).collect();
             let sum = self.sums.entry(format!("{}{{{}}}", key.name(), labels.join(","))).or_default();

@@ -1,7 +1,8 @@
-//! Blocked and idle runtimes, the background thread, and the exit of a process.
+//! Blocked, idle and missing runtimes, the background thread, and the exit of a process.
 
 mod blocked;
 mod exit;
+mod missing;
 mod threads;
 
 use std::time::Duration;

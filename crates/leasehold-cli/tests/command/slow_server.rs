@@ -46,3 +46,15 @@ async fn a_wait_shorter_than_a_round_trip_reports_a_free_lock_as_free() {
     let outcome = execute(leasehold(&server, &["wait", "a", "--wait=0"]).env("REDIS_URL", relay.url())).await;
     assert_eq!(outcome.code, Some(0), "{outcome:?}");
 }
+
+#[tokio::test]
+async fn the_log_omits_the_librarys_line_about_a_recovery() {
+    let server = Server::dedicated().await;
+    let mut admin = server.admin().await;
+    admin.call(&["CONFIG", "SET", "min-replicas-to-write", "1"]).await;
+    let mut command = leasehold(&server, &["run", "a", "--wait", "--", "true"]).spawn().unwrap();
+    read_until(&mut command.stderr, "the server is unavailable").await;
+    admin.call(&["CONFIG", "SET", "min-replicas-to-write", "0"]).await;
+    let output = wait_for_exit(command).await;
+    assert!(output.code == Some(0) && !output.err.contains("available again"), "{output:?}");
+}

@@ -17,6 +17,44 @@ macro_rules! record {
     }};
 }
 
+/// Sends the help texts to the recorder, and contains its panic as `record!` does.
+///
+/// They have no units, because an exporter may append a unit to the metric's name.
+pub(crate) fn describe() {
+    #[cfg(feature = "metrics")]
+    let _ = std::panic::catch_unwind(|| {
+        use ::metrics::{describe_counter, describe_gauge, describe_histogram};
+
+        describe_counter!("leasehold_acquisitions_total", "Attempts to acquire a lock, by outcome");
+        describe_counter!(
+            "leasehold_unsent_calls_total",
+            "Calls that sent no request because the server was overloaded or unreachable"
+        );
+        describe_histogram!("leasehold_wait_seconds", "Duration of successful acquisitions");
+        describe_histogram!("leasehold_hold_seconds", "Time from an acquisition until the release or loss");
+        describe_gauge!("leasehold_holds", "Current holds");
+        describe_gauge!(
+            "leasehold_long_holds",
+            "Current holds without a limit that are older than the label `over`"
+        );
+        describe_gauge!("leasehold_holds_at_risk", "Holds whose last renewal failed");
+        describe_gauge!("leasehold_waiters", "Calls that are waiting for a lock");
+        describe_counter!("leasehold_losses_total", "Lost holds, by reason");
+        describe_counter!(
+            "leasehold_abandoned_work_total",
+            "Holds that ended because their call was dropped during its work"
+        );
+        describe_counter!(
+            "leasehold_tokens_reissued_total",
+            "Fencing tokens that were replaced after a store had rejected them"
+        );
+        describe_counter!("leasehold_renewals_total", "Renewals of holds, by outcome");
+        describe_histogram!("leasehold_renewal_lateness_seconds", "How late the renewal timer fired");
+        describe_counter!("leasehold_script_calls_total", "Calls of Lua scripts, by script and outcome");
+        describe_counter!("leasehold_reconnects_total", "Reconnections to the server, by connection");
+    });
+}
+
 fn seconds_since(clock: &Clock, start: Moment) -> f64 {
     clock.now().since(start).as_secs_f64()
 }

@@ -57,13 +57,14 @@ impl Scheduler {
     ) -> Result<(), Error> {
         while let Some(run) = block_on(self.0.next(shutdown.cancelled()))? {
             let attempt = run.attempt.clone();
+            let held = run.guard.held();
             let result = execute(run, |held| {
                 describe(
                     held.as_async(),
                     catch_unwind(AssertUnwindSafe(|| work(held.clone(), attempt.clone()))),
                 )
             });
-            self.0.report(&attempt, result);
+            self.0.report(&attempt, &held, result);
         }
         Ok(())
     }

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -12,7 +13,7 @@ use uuid::Uuid;
 use super::shutdown::ShutdownHooks;
 use super::state::{
     BurstLimit, CleanupQueue, Crowds, HoldEnding, Lateness, PendingReleases, ReleaseJob, ReleaseKind,
-    SpawnedTasks, Table, UnservedCall, WarningLimit, Watches,
+    ReportedOutage, SpawnedTasks, Table, UnservedCall, WarningLimit, Watches,
 };
 use crate::backend::api::{Admit, Backend, BackendError, Priority};
 use crate::base::{Arrival, Background, Backoff, Clock, Keys, Moment, OwnerId, Rng};
@@ -68,6 +69,7 @@ pub(crate) struct Context {
     pub(super) outage_retries: Mutex<WarningLimit>,
     /// The same for a call that retries because too little of its lease was left.
     pub(super) lease_retries: Mutex<WarningLimit>,
+    pub(super) outage: ReportedOutage,
     /// Limits how often the client warns that a renewal has failed.
     pub(super) holds_at_risk: Mutex<BurstLimit>,
     /// The mutex does not poison. A panic during an update can affect one owner, but must not stop all others.
@@ -112,6 +114,7 @@ impl Context {
             failed_releases: Mutex::default(),
             outage_retries: Mutex::default(),
             lease_retries: Mutex::default(),
+            outage: ReportedOutage::default(),
             holds_at_risk: Mutex::default(),
             table,
             next_owner: AtomicU64::new(1),
@@ -137,6 +140,17 @@ impl Context {
             return Err(Error::new(ErrorKind::Closed, message));
         }
         Ok(())
+    }
+
+    /// Fails if the backend's requests would panic because the caller has no runtime.
+    pub(super) fn ensure_can_send(&self, keys: &Keys) -> Result<(), Error> {
+        if self.backend.needs_runtime() { ensure_runtime(keys) } else { Ok(()) }
+    }
+
+    /// Returns `true` once `close` has been called.
+    #[cfg(feature = "schedule")]
+    pub(crate) fn is_closing(&self) -> bool {
+        self.closing.is_cancelled()
     }
 
     pub(super) fn table(&self) -> MutexGuard<'_, Table> {
@@ -213,6 +227,10 @@ impl Context {
     pub(super) async fn until_attempted(&self, keys: &Keys, attempted: Option<CancellationToken>) {
         // There is no token if no request is pending. Otherwise it is cancelled once they have been attempted.
         let Some(attempted) = attempted else { return };
+        if Handle::try_current().is_err() {
+            // The in-memory store accepts calls from outside a runtime, which cannot set a timer.
+            return Box::pin(attempted.cancelled_owned()).await;
+        }
         let limit = self.settings.command_timeout + self.backend.status(keys).round_trip * 2;
         // Boxed, because this rare wait would otherwise enlarge every acquisition's future.
         let _ = Box::pin(tokio::time::timeout(limit, attempted.cancelled_owned())).await;
@@ -222,4 +240,10 @@ impl Context {
     pub(crate) fn annotate(&self, error: Error, keys: &Keys, phase: Phase, started: Moment) -> Error {
         error.with_lock(keys.full_name()).at(phase, self.backend.address(), self.now().since(started))
     }
+}
+
+/// Fails outside a tokio runtime, where setting a timer would panic.
+pub(super) fn ensure_runtime(keys: &Keys) -> Result<(), Error> {
+    let message = "this async method needs a tokio runtime; without one, use `leasehold::blocking` (feature `blocking`)";
+    Handle::try_current().map(drop).map_err(|_| Error::invalid(message).with_lock(keys.full_name()))
 }

@@ -14,7 +14,7 @@ use super::events::{push, waitlist, work};
 use super::state::{Lifecycle, Record};
 use super::tasks::{cleanup, delegates, leader_value, recheck, renewal, watch};
 use crate::backend::api::{Backend, PushHandler};
-use crate::base::{Background, panic};
+use crate::base::{Background, metrics, panic};
 
 /// The pause before a task restarts after a panic, so that a repeated panic does not become a busy loop.
 const RESTART_DELAY: Duration = Duration::from_millis(50);
@@ -41,6 +41,7 @@ impl Driver {
         settings: Settings,
         background: Background,
     ) -> Arc<Self> {
+        metrics::describe();
         let (sender, mut jobs) = mpsc::unbounded_channel();
         let context = Arc::new(Context::new(backend, client_id, settings, sender, &background));
         push::register(&context, pushes);

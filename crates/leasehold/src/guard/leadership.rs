@@ -4,6 +4,8 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tracing::info;
+
 use super::held::Held;
 use super::single::Guard;
 use crate::base::Outcome;
@@ -48,6 +50,7 @@ impl Leadership {
         engine::proclaim(&guard.driver.context, &guard.record, value).await?;
         let shared = Arc::new(tokio::sync::Mutex::new(value.to_owned()));
         guard.driver.keep_leader_value(guard.record.clone(), shared.clone(), lease);
+        info!(lock = guard.record.keys.name(), token = guard.record.sequence(), "elected as the leader");
         Ok(Self { guard, value: Published { text: value.to_owned(), shared } })
     }
 

@@ -19,7 +19,7 @@ use crate::backend::api::SlotOp;
 use crate::calendar::Schedule;
 use crate::job_records::attempt::Retry;
 use crate::job_records::fixed_slot::timestamp;
-use crate::job_records::{FailedAttempt, JobStatus, Pause, Slot, occurrence};
+use crate::job_records::{FailedAttempt, JobStatus, Pause, Slot, SlotAttempt, occurrence};
 use crate::primitives::Lock;
 use crate::types::{Error, ErrorKind};
 
@@ -74,6 +74,14 @@ impl Planner {
     /// Returns `true` if attempt `number` is the last of several that have no delay between them.
     pub(super) fn is_last_without_delay(&self, number: u32) -> bool {
         number > 1 && number == self.slot.rules.attempts && self.slot.rules.retry_after.is_zero()
+    }
+
+    /// Returns `true` if no retry follows `attempt`, which has failed after `duration`. Either the slot has no attempt
+    /// left, or the next occurrence replaces it before its delay has passed.
+    pub(super) fn is_last(&self, attempt: &SlotAttempt, duration: Duration) -> bool {
+        let retry_at = SystemTime::from(attempt.time() + duration + self.slot.rules.retry_after);
+        let next = attempt.scheduled_at().and_then(|occurrence| self.schedule.next_after(occurrence));
+        attempt.number() >= self.slot.rules.attempts || next.is_some_and(|next| retry_at >= next)
     }
 
     /// Reads the job's state and the server's time, and returns what the loop does next. The first call registers the

@@ -13,7 +13,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::{MaybeDone, maybe_done};
 use tokio::time::sleep;
-use tracing::{info, warn};
+use tracing::{error, info, warn};
 
 use super::attempt::Start;
 use super::due::{Planner, Step};
@@ -76,8 +76,11 @@ impl Lock {
 /// - While the name is in use as a [`RwLock`], a run queues for its write side.
 /// - [`Lock::min_hold`] has no effect, and [`Lock::pause_job`] suspends the job.
 ///
-/// Failures are logged with the target `leasehold::schedule`, and [`Lock::job_status`] reports them. A run that hangs
-/// blocks all later ones, so set [`Lock::max_hold`].
+/// Failures are logged with the target `leasehold::schedule`, and [`Lock::job_status`] reports them. The last failed
+/// attempt of an occurrence is an `ERROR`, unless it was asked to stop or its client was closed. An attempt is also the last
+/// if its retry would not be due before the next occurrence. Other failures are warnings.
+///
+/// A run that hangs blocks all later ones, so set [`Lock::max_hold`].
 ///
 /// ```
 /// # async fn write_report(_: &str, _: leasehold::Token) -> std::io::Result<()> { Ok(()) }
@@ -114,6 +117,8 @@ impl Scheduler {
     ///
     /// `work` runs as in [`Lock::once`]. Its error or panic is recorded and logged, and the loop continues. If `work`
     /// is an async closure that owns or changes what it captures, use [`run_mut`](Self::run_mut).
+    ///
+    /// The error is printed with `{:#}`, which omits the `source` of most types. An `anyhow::Error` prints its causes.
     ///
     /// # Errors
     ///
@@ -183,6 +188,7 @@ impl Scheduler {
         W: Future<Output = Result<(), E>>,
     {
         let attempt = &run.attempt.clone();
+        let held = run.guard.held();
         // Dropping the future is an ordinary way to end a loop, so `Release` frees the lock without the warning that
         // `once` logs.
         let mut running = pin!(run.execute(IfAbandoned::Release, |held| async move {
@@ -194,11 +200,11 @@ impl Scheduler {
             let _ = shutdown.as_mut().poll(task);
             running.as_mut().poll(task)
         });
-        self.report(attempt, result.await);
+        self.report(attempt, &held, result.await);
     }
 
-    /// Logs a run that did not end well.
-    pub(crate) fn report(&self, attempt: &SlotAttempt, result: Result<Once<(), String>, Error>) {
+    /// Logs a run that did not end well. No caller receives its failure, so that is an error unless a retry follows.
+    pub(crate) fn report(&self, attempt: &SlotAttempt, held: &Held, result: Result<Once<(), String>, Error>) {
         let number = attempt.number();
         let advice = if self.planner.is_last_without_delay(number) {
             "; all attempts ran without a delay between them, so set `Slot::retry_after` to outlast an outage"
@@ -219,7 +225,15 @@ impl Scheduler {
             Err(error) => format!("was stopped: {error}{advice}"),
         };
         let name = self.planner.lock.name();
-        warn!(target: SCHEDULE_LOG, lock = name, "attempt {number} of {} for {} {problem}", name.escape_debug(), attempt.slot());
+        let message = format!("attempt {number} of {} for {} {problem}", name.escape_debug(), attempt.slot());
+        let context = &held.driver.context;
+        let was_ended_on_purpose = held.record.stop().reason().is_some() || context.is_closing();
+        let duration = context.now().since(held.record.acquired_at);
+        if self.planner.is_last(attempt, duration) && !was_ended_on_purpose {
+            error!(target: SCHEDULE_LOG, lock = name, "{message}");
+        } else {
+            warn!(target: SCHEDULE_LOG, lock = name, "{message}");
+        }
     }
 
     /// Sets how late an occurrence may start, after downtime or while an earlier run holds the lock. The default is one

@@ -68,8 +68,9 @@ impl<'a> Deadline<'a> {
         let Some(left) = self.time_limit() else {
             return request.await;
         };
-        let reply =
-            TimeLimit::after(Some(left)).run_with_grace(&driver.context, &spec.keys, pin!(request)).await;
+        let limit = TimeLimit::after(Some(left));
+        limit.ensure_timer(&spec.keys)?;
+        let reply = limit.run_with_grace(&driver.context, &spec.keys, pin!(request)).await;
         reply.unwrap_or_else(|| {
             let server = driver.context.backend.address_of(&spec.keys);
             if engine::is_call_unsent() {

@@ -85,8 +85,7 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// See [`run`](Self::run). It also fails with [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) outside a tokio
-    /// runtime.
+    /// See [`run`](Self::run).
     ///
     /// # Cancel safety
     ///
@@ -112,6 +111,7 @@ impl Lock {
     /// Fails if the server refuses permanently, the key holds a value that is not a lock, the queue has reached
     /// [`max_waiters`](Self::max_waiters), or the client is closed. With [`max_wait`](Self::max_wait) or
     /// [`no_wait`](Self::no_wait), it also fails if the lock stays [busy](crate::ErrorKind::Busy) or the server unreachable.
+    /// Outside a tokio runtime, it fails with [`ErrorKind::Invalid`](crate::ErrorKind::Invalid).
     ///
     /// # Cancel safety
     ///

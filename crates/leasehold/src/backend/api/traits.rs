@@ -146,6 +146,11 @@ pub(crate) trait Backend: Send + Sync + 'static {
         Capabilities::default()
     }
 
+    /// Returns `true` if a request would now set a timer, and must therefore be polled in a tokio runtime.
+    fn needs_runtime(&self) -> bool {
+        true
+    }
+
     /// Returns `true` if the server's clock is the client's, so that it can neither drift nor be set.
     #[cfg(feature = "schedule")]
     fn shares_clock(&self) -> bool {

@@ -62,11 +62,15 @@ impl Connection {
         }
     }
 
+    fn is_disconnected(&self) -> bool {
+        !self.link.is_connected() && !self.link.is_closed()
+    }
+
     /// Waits for at most `limit` until the client is connected.
     async fn connected(&self, limit: Duration) -> Result<()> {
         // Created before the check, so that a reconnect in between is not missed.
         let changed = self.link.changed.notified();
-        if !self.link.is_connected() && !self.link.is_closed() {
+        if self.is_disconnected() {
             let _ = tokio::time::timeout(limit, changed).await;
         }
         self.check()
@@ -131,6 +135,10 @@ impl Drop for Connection {
 
 #[async_trait]
 impl Backend for Connection {
+    fn needs_runtime(&self) -> bool {
+        self.is_disconnected()
+    }
+
     #[cfg(feature = "schedule")]
     fn shares_clock(&self) -> bool {
         true

@@ -47,23 +47,23 @@ pub(crate) fn conditions<'a>(context: &'a Context, keys: &Keys) -> Conditions<'a
 
 /// Sends an acquire request and applies its reply. An error in `admitted` counts as the failure of that request.
 ///
-/// Sends nothing if the owner has left, has won or has sent another request while it was waiting for admission.
-/// The owner's state has the result too, so callers need not handle an error.
+/// Sends nothing, and returns `None`, if the owner has left, has won or has sent another request while it was waiting for
+/// admission. The owner's state has the result too, so callers need not handle an error.
 pub(crate) async fn send(
     context: &Context,
     keys: &Keys,
     owner: OwnerId,
     purpose: Purpose,
     admitted: Result<(), BackendError>,
-) -> Result<(), BackendError> {
+) -> Option<Result<(), BackendError>> {
     let request = context.table().waitlist.begin_request(owner, purpose, &conditions(context, keys));
-    let Some(request) = &request else { return Ok(()) };
+    let request = request.as_ref()?;
     let result = match admitted {
         Ok(()) => context.backend.acquire(request.to_acquire(), context.settings.command_timeout).await,
         Err(error) => Err(error),
     };
     handle_reply(context, request, result.as_ref());
-    result.map(drop)
+    Some(result.map(drop))
 }
 
 pub(crate) fn handle_reply(

@@ -49,6 +49,7 @@ pub(crate) async fn send_with_retries<'a, T>(
     request: impl Fn() -> Call<'a, T>,
 ) -> Result<T, Error> {
     context.ensure_not_forked()?;
+    context.ensure_can_send(keys)?;
     let started = context.now();
     context.earlier_releases(keys).await;
     let result = retry(context, keys, |_| request()).await;

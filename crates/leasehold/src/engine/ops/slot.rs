@@ -33,6 +33,7 @@ pub(crate) async fn slot_request(
 /// Waits until the server has room for the first request of a call that checks a slot.
 pub(crate) async fn admit_slot_check(context: &Context, spec: &Spec) -> Result<(), Error> {
     context.ensure_not_forked()?;
+    context.ensure_can_send(&spec.keys)?;
     let started = context.now();
     let mut admission = CallAdmission::new(context, spec, started);
     admission.limit_to_attempts();

@@ -9,8 +9,9 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::base::Keys;
-use crate::engine::context::Context;
+use crate::engine::context::{Context, ensure_runtime};
 use crate::engine::state::{LeaveCause, Unserved};
+use crate::types::Error;
 
 /// The fixed part of the grace period. It covers a new connection, and the delays of a busy machine.
 const GRACE: Duration = Duration::from_millis(500);
@@ -63,6 +64,11 @@ impl TimeLimit {
         // tokio rounds a deadline up to the next millisecond, which must not overflow. `GRACE` only serves as an ample
         // margin for that.
         Self(limit.filter(|limit| limit.checked_add(GRACE).is_some()))
+    }
+
+    /// Fails if the limit needs a timer, and the caller has no runtime.
+    pub(crate) fn ensure_timer(self, keys: &Keys) -> Result<(), Error> {
+        if self.is_set() { ensure_runtime(keys) } else { Ok(()) }
     }
 
     pub(super) fn is_set(self) -> bool {

@@ -6,6 +6,7 @@ mod holders;
 mod lateness;
 mod limit;
 mod long_hold;
+mod outage;
 mod pending_releases;
 mod phase;
 mod record;
@@ -28,6 +29,7 @@ pub(super) use crowd::{Crowd, Crowds, Message, Room, SharedRecheck, Unserved, Un
 pub(super) use holders::HolderKey;
 pub(super) use lateness::Lateness;
 pub(super) use long_hold::CountedAges;
+pub(super) use outage::{Evidence, ReportedOutage};
 pub(super) use pending_releases::PendingReleases;
 pub(crate) use record::Record;
 pub(super) use renewal_queue::MAX_BATCH;

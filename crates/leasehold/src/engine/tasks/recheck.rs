@@ -46,7 +46,9 @@ pub(super) async fn recheck(context: &Context, owner: u64) -> Result<(), Backend
         return Ok(());
     };
     let admitted = context.admit_continuation(&spec.keys).await;
-    waitlist::send(context, &spec.keys, context.owner_id(owner), Purpose::Recheck, admitted).await
+    waitlist::send(context, &spec.keys, context.owner_id(owner), Purpose::Recheck, admitted)
+        .await
+        .unwrap_or(Ok(()))
 }
 
 /// Returns the next waiter whose recheck is due, or else one that must rejoin the queue of a `requeueing` lock.

@@ -117,6 +117,9 @@ impl Subscriber for Trace {
             name => write!(line, " {name}={value:?}").unwrap(),
         });
         let panics = self.panic_at.get().is_some_and(|text| line.contains(text));
+        // An error fails the simulation, but scenarios let jobs fail on purpose.
+        let is_about_job = event.metadata().target() == "leasehold::schedule";
+        let level = if is_about_job { level.max(Level::WARN) } else { level };
         self.lines.lock().push((level, line + "\n"));
         assert!(!panics, "injected panic");
     }

@@ -4,8 +4,9 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::{debug, warn};
+use tracing::{Span, debug, info, warn};
 
+use super::wait_span;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::{Kind, Moment, OwnerId, metrics};
 use crate::engine::context::Context;
@@ -15,7 +16,8 @@ use crate::engine::ops::retry::may_retry;
 use crate::engine::ops::time_limit::TimeLimit;
 use crate::engine::state::waitlist::{FullLease, PendingAcquire, Purpose, RequestEnd, Stage, Win};
 use crate::engine::state::{
-    CountedAges, Hold, HolderKey, LeaveCause, Record, Spec, TRACKING_DELAY, Unserved, UnservedCall, Weight,
+    CountedAges, Evidence, Hold, HolderKey, LeaveCause, Record, Spec, TRACKING_DELAY, Unserved, UnservedCall,
+    Weight,
 };
 use crate::lease::{self, Schedule};
 use crate::types::{Busy, Error, ErrorKind, Phase};
@@ -73,6 +75,8 @@ pub(crate) struct Acquisition<'a> {
     pub(in crate::engine::ops) admission: CallAdmission<'a>,
     /// The lock was found taken, so the metrics count this acquisition as a waiter.
     is_blocked: bool,
+    /// Open from then until the wait ends.
+    wait_span: Option<Box<Span>>,
     /// When the call began, for the elapsed time in errors and logs.
     pub(super) started: Moment,
     /// This value must still clean up after the owner. Cleared when the owner leaves or its hold starts.
@@ -88,7 +92,7 @@ pub(crate) struct Acquisition<'a> {
 }
 
 impl<'a> Acquisition<'a> {
-    /// Adds a new pending owner to the table. Fails if the client is closing, or in a forked child.
+    /// Adds a new pending owner to the table. Fails if the client is closing, in a forked child, or outside a runtime.
     pub(crate) fn new(context: &'a Context, spec: &'a Arc<Spec>) -> Result<Self, Error> {
         Self::with_state(context, spec, PendingAcquire::new(spec.clone()))
     }
@@ -112,6 +116,7 @@ impl<'a> Acquisition<'a> {
             limit: TimeLimit::default(),
             limit_at: Moment::NEVER,
             is_blocked: false,
+            wait_span: None,
             admission: CallAdmission::new(context, spec, started),
             started,
             registered: false,
@@ -121,6 +126,7 @@ impl<'a> Acquisition<'a> {
             tombstones: 0,
         };
         acquisition.register(pending)?;
+        context.ensure_can_send(&spec.keys)?;
         Ok(acquisition)
     }
 
@@ -130,9 +136,10 @@ impl<'a> Acquisition<'a> {
     }
 
     /// Sets the time limit. Callers do this directly after `new`, so that `limit` and `limit_at` start together.
-    pub(super) fn limit_to(&mut self, within: Option<Duration>) {
+    pub(super) fn limit_to(&mut self, within: Option<Duration>) -> Result<(), Error> {
         self.limit = TimeLimit::after(within);
         self.limit_at = within.map_or(Moment::NEVER, |within| self.started + within);
+        self.limit.ensure_timer(&self.spec.keys)
     }
 
     /// Adds the current owner to the table with the state `pending`.
@@ -251,10 +258,11 @@ impl<'a> Acquisition<'a> {
         self.context.table().waitlist.make_waiter(self.owner.count);
     }
 
-    /// Counts the call as a waiter in the metrics, and warns if its own task holds the lock.
+    /// Counts the call as a waiter in the metrics, opens its span, and warns if its own task holds the lock.
     pub(crate) fn mark_blocked(&mut self) {
         if !std::mem::replace(&mut self.is_blocked, true) && !self.is_delegate {
             metrics::waiters_changed(&self.spec.class, 1);
+            self.wait_span = wait_span::open(self.spec);
             // One task often runs many calls of a semaphore, as with `join_all`, and they wait for each other.
             // `nested_permit` warns of those that are nested.
             let Spec { keys, share, .. } = &**self.spec;
@@ -290,7 +298,18 @@ impl<'a> Acquisition<'a> {
             let Some(admitted) = Box::pin(self.wait_for_room()).await else { return };
             ready = admitted;
         }
-        let _ = waitlist::send(context, &self.spec.keys, owner, purpose, ready).await;
+        if let Some(Ok(())) = waitlist::send(context, &self.spec.keys, owner, purpose, ready).await {
+            self.log_recovery(Evidence::Reply);
+        }
+    }
+
+    /// Logs the end of the outage of which the client has warned, if `evidence` shows it.
+    fn log_recovery(&self, evidence: Evidence) {
+        let Self { context, spec, .. } = *self;
+        // A delegate runs on the background thread, where a blocked writer would stop the renewals.
+        if !self.is_delegate && context.outage.try_end(&*context.backend, &spec.keys, evidence) {
+            info!(target: "leasehold::recovery", lock = spec.keys.name(), "the server is available again");
+        }
     }
 
     /// Waits for room in the server's window. Returns `None` if the owner gets a result first, or the client is closed.
@@ -333,6 +352,9 @@ impl<'a> Acquisition<'a> {
 
     pub(crate) fn end_other_request(&self, end: RequestEnd<'_>) -> Result<(), Error> {
         let ended = self.context.table().waitlist.end_other_request(self.owner.count, end);
+        if !matches!(end, RequestEnd::Failed(_)) {
+            self.log_recovery(Evidence::Reply);
+        }
         ended.ok_or_else(|| self.closed_error())
     }
 
@@ -410,6 +432,8 @@ impl<'a> Acquisition<'a> {
         // Logged before the hold is in the table. If a `tracing` subscriber panicked after that, the hold would have no
         // guard and be renewed indefinitely.
         debug!(lock = spec.keys.name(), owner = %self.owner, token, waited = ?now.since(self.started), lease = ?spec.lease, "acquired");
+        self.log_recovery(Evidence::Hold);
+        self.wait_span = None;
         let mut table = context.table();
         // `close` may have begun since the reply arrived. It ends only the holds that are in the table by then.
         if !table.lifecycle.admits(self.is_spawned_work) {

@@ -12,3 +12,4 @@ pub(crate) mod progress;
 mod retry_log;
 pub(crate) mod try_acquire;
 pub(crate) mod wait;
+mod wait_span;

@@ -32,7 +32,7 @@ pub(crate) async fn pass(
     on_wait: Option<&OnWait>,
 ) -> Result<Acquired<()>, Error> {
     let mut acquisition = Acquisition::new(context, spec)?;
-    acquisition.limit_to(patience.time_limit());
+    acquisition.limit_to(patience.time_limit())?;
     if patience == Patience::NoWait {
         acquisition.admission.limit_to_attempts();
     }

@@ -15,6 +15,7 @@ pub(super) fn log_failed_request(acquisition: &Acquisition<'_>, error: &BackendE
     let calls = if retry == 0 { context.outage_retries.lock().count(context.now()) } else { None };
     if let Some(calls) = calls {
         warn!(lock, %owner, calls, fault = %error, "the server is unavailable; retrying");
+        context.outage.begin(&spec.keys, error);
     } else {
         debug!(lock, %owner, fault = %error, retry, "the server is still unavailable");
     }

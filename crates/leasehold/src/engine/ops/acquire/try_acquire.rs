@@ -25,7 +25,7 @@ pub(crate) async fn try_acquire(
     within: Option<Duration>,
 ) -> Result<Acquired, Error> {
     let mut acquisition = Acquisition::new(context, spec)?;
-    acquisition.limit_to(within);
+    acquisition.limit_to(within)?;
     if within.is_none() {
         acquisition.admission.limit_to_attempts();
     }

@@ -47,7 +47,7 @@ pub(crate) async fn wait(
     let may_report_holder = within.is_some() || on_wait.is_some();
     let pending = if may_report_holder { PendingAcquire::new } else { PendingAcquire::without_sightings };
     let mut acquisition = Acquisition::with_state(context, spec, pending(spec.clone()))?;
-    acquisition.limit_to(within);
+    acquisition.limit_to(within)?;
     let mut progress = on_wait.map(Progress::new).map(Box::new);
     let warning = NestedWarning::start(context, &spec.keys);
     let result = if within.is_some() {

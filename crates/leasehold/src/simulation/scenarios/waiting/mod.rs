@@ -14,6 +14,7 @@ mod nested_permits;
 mod outage;
 mod polling;
 mod push;
+mod recovery_log;
 mod redisson;
 mod unresponsive;
 #[cfg(feature = "memory")]

@@ -1,0 +1,18 @@
+//! The `tracing` span of a call that has to wait.
+
+use tracing::level_filters::LevelFilter;
+use tracing::{Span, info_span};
+
+use crate::engine::state::Spec;
+
+/// Opens the span, unless it is disabled. It is boxed to keep a waiter small.
+///
+/// The span is never entered. It only shows the length of the wait, and the call's events stay in the caller's span.
+pub(super) fn open(spec: &Spec) -> Option<Box<Span>> {
+    // Without a subscriber, the feature `log` of `tracing` would write a line for each wait.
+    if spec.is_standby || LevelFilter::current() < LevelFilter::INFO {
+        return None;
+    }
+    let span = info_span!(target: "leasehold::wait", "wait", lock = spec.keys.full_name());
+    (!span.is_disabled()).then(|| Box::new(span))
+}

@@ -1,0 +1,64 @@
+//! Async calls that another executor polls, outside any tokio runtime.
+
+use leasehold::memory::Store;
+use leasehold::{Client, Error, ErrorKind, Slot};
+use leasehold_testkit::Server;
+use leasehold_tests::{acquire_free, client};
+use pollster::block_on;
+
+use super::SOON;
+
+#[track_caller]
+fn assert_refused<T>(call: impl Future<Output = Result<T, Error>>) {
+    let error = block_on(call).map(drop).unwrap_err();
+    assert!(
+        error.kind() == ErrorKind::Invalid && error.to_string().contains("leasehold::blocking"),
+        "{error}"
+    );
+}
+
+fn assert_limited_calls_are_refused(client: &Client) -> Result<(), Error> {
+    let lock = client.lock("a")?.max_wait(SOON);
+    assert_refused(lock.acquire());
+    assert_refused(lock.wait_until_free());
+    assert_refused(lock.once(&Slot::named("today")?, async |_| Ok::<_, Error>(())));
+    assert_refused(client.all(["a", "b"])?.max_wait(SOON).acquire());
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_acquisition_fails_as_invalid_but_reentry_works() -> Result<(), Error> {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let lock = client.lock("a")?;
+    let guard = acquire_free(&lock).await;
+    let outside = move || {
+        assert_refused(lock.acquire());
+        assert_refused(lock.no_wait().acquire());
+        assert_refused(lock.run_spawned(async |_| ()));
+        assert_refused(lock.once(&Slot::named("today")?, async |_| Ok::<_, Error>(())));
+        assert_refused(client.all(["a", "b"])?.acquire());
+        assert_refused(client.election("b")?.campaign("me"));
+        assert_refused(client.semaphore("b", 2)?.acquire());
+        assert_limited_calls_are_refused(&client)?;
+        assert_eq!(block_on(guard.scope(lock.acquire()))?.token(), guard.token());
+        Ok(())
+    };
+    std::thread::spawn(outside).join().unwrap()
+}
+
+#[test]
+fn the_in_memory_store_refuses_only_calls_that_need_a_timer() -> Result<(), Error> {
+    let store = Store::new();
+    let client = store.client();
+    let lock = client.lock("a")?;
+    // Most of these have to wait for the release of the previous guard.
+    for _ in 0..100 {
+        drop(block_on(lock.no_wait().acquire())?);
+    }
+    block_on(lock.run(async |_| ()))?.into_output()?;
+    assert_limited_calls_are_refused(&client)?;
+    store.disconnect_all();
+    assert_refused(lock.acquire());
+    Ok(())
+}
