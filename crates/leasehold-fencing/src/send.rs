@@ -106,7 +106,8 @@ pub(crate) fn explain(error: Error) -> Error {
     let advice = if details.starts_with("CROSSSLOT") {
         "give the mark and the command's keys the same hash tag, as in mark:{42} and stock:{42}"
     } else if details.starts_with("MOVED") {
-        "the server is a cluster node, so the fred client needs a clustered configuration"
+        "the server is a cluster node, so begin the URL with redis-cluster:// (rediss-cluster:// for TLS), or give \
+         fred a clustered configuration"
     } else if details.starts_with("CLUSTERDOWN") && !details.ends_with(MAY_HAVE_RUN) {
         // fred closes the connection at this reply, and gives it to every call in flight. A lock client says so itself.
         MAY_HAVE_RUN

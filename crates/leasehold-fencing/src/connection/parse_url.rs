@@ -1,35 +1,54 @@
-//! Parses a URL with fred's parser, and prevents its fallback to plain TCP when TLS is unavailable.
+//! Parses a URL with fred's parser, and refuses it if the lock client would reach other data or use more encryption.
+//!
+//! No error quotes a part of the URL, because any part may be a misplaced password.
+
+mod hosts;
+mod parameters;
 
 use fred::error::{Error, ErrorKind};
 use fred::types::config::Config;
 use url::Url;
 
-/// Returns a configuration that has TLS if `url` asks for it. No error quotes the URL, which may contain a password.
+use self::parameters::{NO_DATABASE_IN_CLUSTER, SENTINEL_FORM};
+
+const USUAL_FORM: &str = "write redis[s][-cluster]://[user:password@]host:port[/database]";
+
 pub(crate) fn parse_url(url: &str) -> Result<Config, Error> {
+    let (url, further_hosts) = hosts::split(url);
     // fred uses the same parser, so both see the scheme in lower case and without white space.
-    let url = Url::parse(url)
-        .map_err(|error| invalid(&format!("{error}; write redis://user:password@host:port")))?;
-    // The lock client accepts this parameter. fred ignores it, and would write to another database.
-    if url.query_pairs().any(|(name, value)| name == "db" && value != "0") {
-        return Err(invalid(
-            "the parameter `db` is not supported; put the database in the path, as in redis://host/1",
-        ));
-    }
+    let url = Url::parse(&url).map_err(|error| invalid(&format!("{error}; {USUAL_FORM}")))?;
     let suffix = ["redis", "valkey"].iter().find_map(|product| url.scheme().strip_prefix(product));
-    match suffix {
+    let mut config = match suffix {
         Some("s" | "s-cluster" | "s-sentinel") => with_tls(&url),
-        Some("" | "-cluster" | "-sentinel" | "+unix") if has_tls_parameter(&url) => {
-            Err(invalid("a parameter cannot select TLS; remove it, and write rediss:// for TLS"))
-        }
-        Some("" | "-cluster" | "-sentinel" | "+unix") => parse_with_fred(url.as_str()),
-        _ => Err(invalid("the scheme is unknown; write redis://, or rediss:// for TLS")),
+        Some("" | "-cluster" | "-sentinel") => parse_with_fred(url.as_str()),
+        Some("+unix") => with_socket(&url),
+        _ => Err(invalid(
+            "the scheme is unknown; write redis://, redis-cluster://, redis-sentinel:// or redis+unix://, and rediss \
+             for TLS",
+        )),
+    }?;
+    // fred ignores the path of a cluster's URL, whereas the lock client selects that database on Valkey.
+    if config.server.is_clustered() && !url.path().trim_matches(['/', '0']).is_empty() {
+        return Err(invalid(NO_DATABASE_IN_CLUSTER));
     }
+    parameters::check(&url, &config).map_err(|cause| invalid(&cause))?;
+    hosts::complete(&mut config.server, &further_hosts).map_err(invalid)?;
+    Ok(config)
 }
 
-/// Other clients accept parameters such as `ssl=true`, which fred ignores.
-fn has_tls_parameter(url: &Url) -> bool {
-    url.query_pairs().any(|(name, value)| {
-        matches!(&*name.to_ascii_lowercase(), "ssl" | "tls") && !value.eq_ignore_ascii_case("false")
+fn with_socket(url: &Url) -> Result<Config, Error> {
+    if url.path().contains('%') {
+        return Err(invalid("fred does not decode a socket's path; pass it to `connect` in a `Config`"));
+    }
+    Config::from_url(url.as_str()).map_err(|error| {
+        if error.details().starts_with("Missing unix-socket feature") {
+            Error::new(
+                ErrorKind::Config,
+                "the URL names a Unix socket; enable the feature `unix-sockets` of fred",
+            )
+        } else {
+            error
+        }
     })
 }
 
@@ -58,7 +77,9 @@ fn parse_with_fred(url: &str) -> Result<Config, Error> {
     Config::from_url(url).map_err(|error| match error.kind() {
         // fred quotes a malformed parameter after a colon.
         ErrorKind::Config | ErrorKind::Parse => {
-            invalid(error.details().split(": ").next().unwrap_or_default())
+            let cause = error.details().split(": ").next().unwrap_or_default().trim_end_matches('.');
+            let form = if url.contains("-sentinel://") { SENTINEL_FORM } else { USUAL_FORM };
+            invalid(&format!("{cause}; {form}"))
         }
         _ => error,
     })
@@ -67,3 +88,6 @@ fn parse_with_fred(url: &str) -> Result<Config, Error> {
 fn invalid(cause: &str) -> Error {
     Error::new(ErrorKind::Config, format!("invalid URL: {cause}"))
 }
+
+#[cfg(all(test, unix))]
+mod tests;

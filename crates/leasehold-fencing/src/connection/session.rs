@@ -46,7 +46,7 @@ impl Session {
         // fred's `init` leaks the task if it is cancelled. `join` polls in order, so the wait cannot miss the result.
         let (connected, session) =
             join(client.wait_for_connect(), async { Self::start(client.clone()) }).await;
-        connected.map(|()| session)
+        connected.map(|()| session).map_err(|error| explain_certificate(&client, error))
     }
 
     /// Returns at once, and keeps trying to connect on the current runtime.
@@ -159,6 +159,18 @@ impl Drop for Owned {
         // fred's task and its connections would outlive the client.
         self.task.abort();
     }
+}
+
+/// Adds the remedy for a cluster that announces IP addresses, but whose certificates list its host name. A default
+/// mapping to that name would break the certificates that list only addresses.
+fn explain_certificate(client: &Client, error: Error) -> Error {
+    // fred keeps only the `Debug` text of rustls's error.
+    if !client.is_clustered() || !error.details().contains("NotValidForName") {
+        return error;
+    }
+    let advice = "if the cluster announces addresses that its certificates do not list, use `Client::redis_fence` of \
+                  leasehold, or pass `connect` a `Config` with a `TlsHostMapping`";
+    Error::new(error.kind().clone(), format!("{}; {advice}", error.details()))
 }
 
 fn build_client(config: Config, connect_timeout: Duration) -> Result<Client, Error> {

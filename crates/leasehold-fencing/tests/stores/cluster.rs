@@ -7,7 +7,6 @@ use fred::interfaces::ClientLike;
 use fred::types::config::{Config, ReconnectPolicy};
 use fred::types::{Builder, CustomCommand};
 use leasehold_fencing::{FenceError, FencedCommand, IssueError, Issuer, RedisClaim, RedisFence};
-use leasehold_testdb::redis::client;
 use leasehold_testdb::tokens::token;
 use leasehold_testkit::{Cluster, Failover, eventually};
 
@@ -81,9 +80,9 @@ async fn every_call_goes_straight_to_the_shard_of_its_key() {
     assert!(other_slot.to_string().contains("the same hash tag"), "{other_slot}");
     let owner = cluster.primary_of("a").await;
     let wrong_node = cluster.nodes().iter().find(|node| *node != owner).unwrap();
-    let misconfigured = Issuer::new(client(wrong_node).await).timeout(TIMEOUT);
+    let misconfigured = Issuer::connect_url(&wrong_node.admin_url()).await.unwrap().timeout(TIMEOUT);
     let not_clustered = misconfigured.issue("a", [1; 16]).await.unwrap_err();
-    assert!(not_clustered.to_string().contains("clustered configuration"), "{not_clustered}");
+    assert!(not_clustered.to_string().contains("redis-cluster://"), "{not_clustered}");
 }
 
 #[tokio::test]

@@ -1,8 +1,51 @@
 //! `connect_url`. `tests/libraries` tests it without a TLS feature, and `tests/manual` with a trusted certificate.
 
+use std::time::Duration;
+
 use fred::error::ErrorKind;
-use leasehold_fencing::Issuer;
-use leasehold_testkit::{Server, free_port};
+use leasehold_fencing::{FenceError, FencedCommand, Issuer, RedisFence};
+use leasehold_testkit::{Cluster, Sentinel, Server, free_port};
+
+/// Issues two tokens for each of several hash slots, and checks that only the newer one can write.
+async fn assert_fences_writes(url: &str) {
+    let timeout = Duration::from_secs(30);
+    let issuer = Issuer::connect_url(url).await.unwrap().timeout(timeout);
+    let fence = RedisFence::connect_url(url, "stock").await.unwrap().timeout(timeout);
+    for tag in ["a", "b", "c"] {
+        let old = issuer.issue(format!("stock:{tag}"), [1; 16]).await.unwrap();
+        let new = issuer.issue(format!("stock:{tag}"), [2; 16]).await.unwrap();
+        let mark = format!("mark:{{{tag}}}");
+        let write = FencedCommand::new("INCR").key(format!("count:{{{tag}}}"));
+        assert_eq!(fence.claim_and_call(&new, &mark, write.clone()).await.unwrap().1.as_u64(), Some(1));
+        assert!(matches!(fence.claim_and_call(&old, &mark, write).await, Err(FenceError::Stale { .. })));
+    }
+}
+
+/// Returns a URL with the login of `node`, and a list of `hosts`.
+fn list_url(scheme: &str, node: &Server, hosts: [&Server; 2]) -> String {
+    node.admin_url()
+        .replacen("redis", scheme, 1)
+        .replace(node.address(), &hosts.map(Server::address).join(","))
+}
+
+#[tokio::test]
+async fn a_list_of_cluster_nodes_works_if_the_first_is_down() {
+    let Some(cluster) = Cluster::start(2, 1).await else { return };
+    let [primary, .., replica] = cluster.nodes() else { unreachable!() };
+    replica.kill().await;
+    assert_fences_writes(&list_url("redis-cluster", primary, [replica, primary])).await;
+}
+
+#[tokio::test]
+async fn a_list_of_sentinels_works_if_the_first_is_down() {
+    let Some(group) = Sentinel::start(0).await else { return };
+    let [first, second, _] = group.sentinels() else { unreachable!() };
+    // Without a further feature, fred cannot log in to a Sentinel.
+    second.admin().await.call(&["ACL", "SETUSER", "default", "on", "nopass", "+@all"]).await;
+    first.kill().await;
+    let url = list_url("redis-sentinel", &group.nodes()[0], [first, second]);
+    assert_fences_writes(&format!("{url}?sentinelServiceName={}", Sentinel::SERVICE)).await;
+}
 
 #[tokio::test]
 async fn an_untrusted_certificate_is_refused() {

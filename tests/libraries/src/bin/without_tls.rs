@@ -1,4 +1,5 @@
-//! Checks that `connect_url` opens no connection for a TLS scheme. Unlike the workspace, this project has no TLS feature.
+//! Checks that `connect_url` opens no connection for a scheme whose feature is missing. Unlike the workspace, this
+//! project has no feature for TLS or Unix sockets.
 
 use std::io::ErrorKind;
 use std::net::TcpListener;
@@ -21,6 +22,8 @@ async fn main() -> std::io::Result<()> {
         }
     }
     assert_eq!(listener.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
+    let error = Issuer::connect_url("redis+unix:///missing.sock").await.unwrap_err();
+    assert!(error.details().contains("`unix-sockets` of fred"), "{error}");
     println!("passed: without TLS");
     Ok(())
 }
