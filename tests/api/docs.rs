@@ -67,8 +67,10 @@ fn every_guarantee_cites_an_existing_test() {
     }
     let rows = guarantee_rows(INDEX);
     assert!(rows.len() > 20, "only {} rows are in tables with a `Test` column", rows.len());
+    let map = guarantee_rows(include_str!("../../docs/internals/architecture.md"));
+    assert!(!map.is_empty(), "the map of the code cites no tests");
     let mut missing = Vec::new();
-    for row in rows {
+    for row in rows.into_iter().chain(map) {
         let cited: Vec<_> = last_cell(row).split('`').skip(1).step_by(2).collect();
         assert!(!cited.is_empty(), "this guarantee cites no test: {row}");
         missing.extend(cited.into_iter().filter(|name| !names.contains(*name)));

@@ -183,3 +183,24 @@ async fn a_wrong_kind_error_tells_the_other_kind() {
     assert_eq!((error.other_kind(), error.is_temporary()), (Some(Kind::Lock), false));
     assert_eq!(Error::from(LostReason::Taken).other_kind(), None);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_temporary_error_from_into_result_is_that_of_the_work_and_not_of_the_release() -> Result<(), Error>
+{
+    let store = leasehold::memory::Store::new();
+    let client = store.client();
+    let second = client.lock("second")?.no_wait();
+    let work = async |needs_second_lock| {
+        store.disconnect_all();
+        if needs_second_lock { second.acquire().await.map(drop) } else { Ok(()) }
+    };
+
+    let finished = client.lock("a")?.run(|_| work(false)).await?;
+    assert!(matches!(finished.release, Ok(leasehold::Outcome::Unknown)));
+    finished.into_result()?;
+
+    store.reconnect_all();
+    let error = client.lock("b")?.run(|_| work(true)).await?.into_result().unwrap_err();
+    assert_eq!((error.kind(), error.lock()), (ErrorKind::Unavailable, Some("second")));
+    Ok(())
+}

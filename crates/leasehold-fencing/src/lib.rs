@@ -1,5 +1,21 @@
 //! Fencing tokens for distributed locks, and stores that check them.
 //!
+//! A [`Token`] comes from a counter on Redis or Valkey. A script increments that counter with `INCR`, and raises it to
+//! the server's clock, so that tokens keep increasing even if the counter is lost. Each hold of a `leasehold` lock gets
+//! a token, and `Issuer` issues them without a lock.
+//!
+//! | Store | Type that checks tokens | Feature |
+//! |---|---|---|
+//! | PostgreSQL, using sqlx | `PgFence` for transactions, `PgRowFence` for rows | `postgres` |
+//! | MySQL and MariaDB, using sqlx | `MySqlFence`, `MySqlRowFence` | `mysql` |
+//! | SQLite, using sqlx | `SqliteFence`, `SqliteRowFence` | `sqlite` |
+//! | Redis and Valkey | `RedisFence`, using fred. For redis-rs, see [`lua::CLAIM`]. | `redis` |
+//! | S3 and other object stores | `ObjectFence`, using conditional puts | `object-store` |
+//! | An HTTP service | The tower layer `http::FenceLayer`, and `http::AttachLayer` for its clients | `http` |
+//! | The memory of one process | [`Gate`], [`Memory`] | |
+//!
+//! # Why fence a write
+//!
 //! A client can lose a lock without noticing, for example when its process is paused, the network fails or
 //! the lock server loses data. Fencing keeps its late writes out. The lock issues an increasing [`Token`] for
 //! each hold, the client sends it with every write, and the store rejects a token that is older than one
@@ -46,14 +62,11 @@
 //! # Features
 //!
 //! The default features do no I/O and depend on neither an async runtime nor a Redis client. They provide
-//! tokens, the in-memory [`Gate`] and [`Memory`], and [`conformance()`] for testing your own store.
+//! tokens, the in-memory [`Gate`] and [`Memory`], and [`conformance()`] for testing your own store. Besides the features
+//! of the stores above, there are these:
 //!
 //! | Feature | Provides |
 //! |---|---|
-//! | `postgres`, `mysql`, `sqlite` | `SqlFence` and `RowFence`: fenced transactions and rows, using sqlx |
-//! | `redis` | `RedisFence`: fenced commands on Redis and Valkey, using fred. For redis-rs, see [`lua::CLAIM`]. |
-//! | `http` | `http::FenceLayer` and `http::AttachLayer`: tower layers for servers and clients |
-//! | `object-store` | `ObjectFence`: fenced objects, using conditional puts |
 //! | `issue` | `Issuer`: issues tokens without a lock, using fred |
 //! | `tls-aws-lc`, `tls-ring` | `rediss://` URLs for `redis` and `issue`, using rustls with that crypto provider. `tls` is the same as `tls-ring`. |
 //! | `serde` | Serializes a token as a string |

@@ -22,9 +22,9 @@
 //! Start with the [`guide`]. This page lists the names that most programs need, and the [modules](#modules) have the
 //! rest by topic. Those can also be imported from the crate root, as in `leasehold::Semaphore`.
 //!
-//! A lock can be lost. [`Lock::run`] drops its work when that happens, and other code can watch [`Held::lost`]. No
-//! lock on Redis can rule out two overlapping holders in every failure, so send [`Held::token`] with each important
-//! write to a store that rejects smaller tokens; see [`leasehold_fencing`].
+//! A lock can be lost. [`Lock::run`] drops its work when that happens, and so does [`Held::timeout`] for a guard. No
+//! lock on Redis can rule out two overlapping holders in every failure, so send an exclusive hold's [`Held::token`] with
+//! each important write to a store that rejects smaller tokens; see [`leasehold_fencing`].
 //!
 //! # Results
 //!
@@ -32,10 +32,8 @@
 //! |---|---|---|---|
 //! | [`Outcome`] | [`Guard::release`] | Whether the lock was held until the release | `into_result()?` |
 //! | [`Done`] | [`Lock::run`] | The work's output, and that `Outcome` | `into_result()?` |
-//! | [`Once`] | [`Lock::once`] | Whether the work succeeded, failed or was already done | `into_result()?` |
-//! | [`Ran`] | [`Once::Ran`] | The work's output, and whether its success was recorded | Left to `Once::into_result` |
-//! | [`Success`] | [`Once::AlreadyDone`], [`Lock::last_success`] | Who closed a slot, and when | Log it |
-//! | [`Start`] | [`OpenSlot::start`] | Whether the work may start, if you manage the guard yourself | `match` |
+//!
+//! The module [`jobs`] lists the results of jobs.
 //!
 //! # Features
 //!

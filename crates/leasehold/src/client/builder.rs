@@ -234,22 +234,7 @@ impl<C> ClientBuilder<C> {
     /// gets a turn. After an unlock in Java, leasehold's first waiter races with Java's threads. If it keeps losing, it
     /// sends requests without a pause for 100 ms in every 300 ms.
     ///
-    /// | Wait | Measured |
-    /// |---|--:|
-    /// | A leasehold waiter acquires after Java's unlock | 11 ms, at most 21 ms |
-    /// | A Java waiter acquires after leasehold's release | 11 ms, at most 26 ms |
-    /// | Longest wait of one leasehold client against three of Redisson | 1.0 s |
-    /// | Longest wait of one Redisson client against three of leasehold | 1.1 s |
-    ///
-    /// Each figure is the worst of Redisson 3.45.1 and 4.7.0, on a standalone server and on a cluster: the median and
-    /// maximum of 21 wake-ups, and 15 s of contention with 20 ms holds. They are from a debug build and Redis 7.0.15 on
-    /// loopback, on two 2 GHz Xeon cores that were busy with other work
-    /// (`cargo test --workspace --test system -- --ignored --nocapture wake_up_times_and_turns`).
-    ///
-    /// Support for Redisson has a cost even without Java clients or this option. It adds no round trip, but each
-    /// release counts Redisson's subscribers and each record has one more field. Acquiring and releasing a free lock
-    /// takes 116,000 server instructions instead of 101,000. Callgrind counted them inside `EVALSHA` on Redis 7.0.15,
-    /// over 2,000 pairs of the two scripts with and without that support.
+    /// The manual's page "Limits and cost with Redisson" has the measurements.
     pub fn redisson(mut self) -> Self {
         self.options.node.redisson = true;
         self

@@ -30,11 +30,7 @@ impl ClientBuilder {
     ///
     /// The client pings command connections every 30 s and replaces one that stops replying.
     ///
-    /// After a restart of the server, each client first opens one connection, which is enough to work. In a test, 500
-    /// clients with one hold each all worked again 3.9 s after the restart of a TLS server, and kept their holds. They
-    /// opened 1,507 connections for the 1,500 that they need, the last after 22 s. The server was down for 2 s and had
-    /// a 4,096-bit RSA key (one run, Redis 7.0.15, debug build, two shared AMD EPYC cores,
-    /// `cargo test --workspace --test system -- --ignored --nocapture five_hundred`).
+    /// After a restart of the server, each client first opens one connection, which is enough to work.
     ///
     /// # Errors
     ///

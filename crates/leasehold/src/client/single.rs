@@ -44,6 +44,9 @@ pub struct Client {
     router: Option<Arc<Router>>,
 }
 
+/// # Connecting, locking and closing
+///
+/// Most programs need only these methods.
 impl Client {
     pub(super) fn new(handles: Handles, router: Option<Arc<Router>>) -> Self {
         Self { handles, router }
@@ -71,6 +74,18 @@ impl Client {
     /// Returns a builder for a client of the server at `url`.
     pub fn builder(url: &str) -> ClientBuilder {
         ClientBuilder::from_url(url)
+    }
+
+    /// Returns a builder that copies the address, login, database and TLS settings of a fred client.
+    ///
+    /// The new client opens its own connections, so neither delays the other, and `client` need not be connected.
+    /// It may be a cluster or Sentinel client. Sentinels get the same login as the primary, unless you set
+    /// [`sentinel_credentials`](ClientBuilder::sentinel_credentials).
+    ///
+    /// The locks are stored in the configured database even in a cluster, where fred itself ignores that setting and
+    /// uses database 0. Leave it unset if `client` must reach the keys of the locks.
+    pub fn builder_from_fred(client: &fred::clients::Client) -> ClientBuilder {
+        ClientBuilder::from_fred(client)
     }
 
     /// Returns a handle to the lock `name`, with the prefix prepended. Sends nothing.
@@ -134,32 +149,12 @@ impl Client {
     pub async fn close_within(&self, within: Duration) {
         engine::close(&self.handles.driver, within).await;
     }
+}
 
-    /// Checks that the server replies, accepts writes and can notify waiters, and counts the holds at risk. Meant for
-    /// readiness probes.
-    ///
-    /// It sends each primary a read and a write that has no effect, and opens the push connection if that is closed.
-    /// With [acknowledgement](ClientBuilder::acknowledge), it writes and deletes an unused key and waits for the
-    /// replicas. During an outage it returns after about one [command timeout](ClientBuilder::command_timeout).
-    ///
-    /// These requests use a name that starts with the client's prefix, so the ACL must allow all keys with that prefix.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() -> Result<(), leasehold::Error> {
-    /// # let client = leasehold::memory::Store::new().client();
-    /// let health = client.health().await;
-    /// assert!(health.is_ready(), "{health}");
-    /// # Ok(()) }
-    /// ```
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe.
-    pub async fn health(&self) -> Health {
-        self.handles.health().await
-    }
-
+/// # Other primitives
+///
+/// Create a handle by its name, adopt a hold, or fence writes to this server.
+impl Client {
     /// Returns a handle to the semaphore `name`, which has `size` permits. Sends nothing.
     ///
     /// # Errors
@@ -223,6 +218,13 @@ impl Client {
     /// See [`lock`](Self::lock). It also fails if `parties` is zero.
     pub fn barrier(&self, name: &str, parties: u32) -> Result<Barrier, Error> {
         Barrier::new(&self.handles.named(name, Kind::Barrier)?, parties)
+    }
+
+    /// Takes over a hold that another process has [handed off](Guard::hand_off), with this client's default options.
+    /// The full name comes from the hand-off, so this client's prefix is not applied.
+    #[doc = behaves_like!("Lock::adopt")]
+    pub async fn adopt(&self, hand_off: &HandOff) -> Result<Guard, Error> {
+        self.handles.for_keys(hand_off.keys().clone()).adopt(hand_off).await
     }
 
     /// Returns a fence for data on this client's servers, which accepts the tokens of `scope`. Sends nothing.
@@ -296,7 +298,12 @@ impl Client {
         let transport = FenceTransport { driver: self.handles.driver.clone(), router };
         Ok(RedisFence::with_transport(Arc::new(transport), scope))
     }
+}
 
+/// # Inspecting locks and jobs
+///
+/// These methods take no lock.
+impl Client {
     /// Reads a name of any kind: its holders, its waiters and a leader's value. See [`Inspection`] for an example.
     ///
     /// # Errors
@@ -356,29 +363,40 @@ impl Client {
         listing::jobs(&self.handles, pattern)
     }
 
-    /// Returns a builder that copies the address, login, database and TLS settings of a fred client.
-    ///
-    /// The new client opens its own connections, so neither delays the other, and `client` need not be connected.
-    /// It may be a cluster or Sentinel client. Sentinels get the same login as the primary, unless you set
-    /// [`sentinel_credentials`](ClientBuilder::sentinel_credentials).
-    ///
-    /// The locks are stored in the configured database even in a cluster, where fred itself ignores that setting and
-    /// uses database 0. Leave it unset if `client` must reach the keys of the locks.
-    pub fn builder_from_fred(client: &fred::clients::Client) -> ClientBuilder {
-        ClientBuilder::from_fred(client)
-    }
-
-    /// Takes over a hold that another process has [handed off](Guard::hand_off), with this client's default options.
-    /// The full name comes from the hand-off, so this client's prefix is not applied.
-    #[doc = behaves_like!("Lock::adopt")]
-    pub async fn adopt(&self, hand_off: &HandOff) -> Result<Guard, Error> {
-        self.handles.for_keys(hand_off.keys().clone()).adopt(hand_off).await
-    }
-
     /// Returns the scan behind [`list`](Self::list), for a caller that sets its pace. Sends nothing.
     #[must_use]
     pub fn scan(&self, pattern: Option<&str>) -> Scan {
         Scan::of_locks(self.handles.clone(), pattern)
+    }
+}
+
+/// # The server
+///
+/// Check the connection, and find out where it leads.
+impl Client {
+    /// Checks that the server replies, accepts writes and can notify waiters, and counts the holds at risk. Meant for
+    /// readiness probes.
+    ///
+    /// It sends each primary a read and a write that has no effect, and opens the push connection if that is closed.
+    /// With [acknowledgement](ClientBuilder::acknowledge), it writes and deletes an unused key and waits for the
+    /// replicas. During an outage it returns after about one [command timeout](ClientBuilder::command_timeout).
+    ///
+    /// These requests use a name that starts with the client's prefix, so the ACL must allow all keys with that prefix.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// let health = client.health().await;
+    /// assert!(health.is_ready(), "{health}");
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn health(&self) -> Health {
+        self.handles.health().await
     }
 
     /// Returns the server's host and port, or its socket's path. Several seeds are separated by commas.

@@ -32,7 +32,7 @@ impl_holding!(Held: Held, Guard, Leadership, Permit);
 /// which means that the server has lost its fence counter (after a flush, a failover or a clock step).
 ///
 /// One script checks the owner, raises the counter above the store's mark and issues a new [`Held::token`]. It fails
-/// with [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold has ended, in which case the store was right.
+/// with [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold is lost, in which case the store was right.
 impl Reissue for Held {
     type Error = Error;
 

@@ -49,10 +49,16 @@ pub(crate) struct SlotWork {
     pub(crate) error: Mutex<Option<String>>,
 }
 
+/// # Token and state
+///
+/// Read the hold's fencing token, and learn when the hold ends.
 impl Held {
     /// Returns the fencing token, which is larger than that of every earlier holder.
     ///
-    /// Send it with each write to a store that rejects smaller tokens. It stays the same for the whole hold, unless
+    /// Send it with each write to a store that rejects smaller tokens. **Do not do that for a reader or a semaphore's permit.**
+    /// Several such holds exist at once, and the store would reject all but the newest.
+    ///
+    /// The token stays the same for the whole hold, unless
     /// [`claim_or_repair`](leasehold_fencing::claim_or_repair) replaces it.
     ///
     /// ```
@@ -96,16 +102,16 @@ impl Held {
     /// are reported afterwards, by a push message or at the next renewal (at most a third of the lease later). The
     /// background thread detects the loss, so a blocked runtime delays only the task that awaits this future.
     ///
+    /// To stop work at a loss, use [`timeout`](Self::timeout). After a pause of the process, a `select!` with this future
+    /// can poll the work past the hold's deadline.
+    ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
     /// # async fn main() -> Result<(), leasehold::Error> {
     /// # let client = leasehold::memory::Store::new().client();
-    /// # let guard = client.lock("report")?.acquire().await?;
-    /// # let work = async {};
-    /// tokio::select! {
-    ///     () = work => println!("finished"),
-    ///     reason = guard.lost() => eprintln!("stopped: {reason}"),
-    /// }
+    /// # let guard = client.lock("report")?.fixed(std::time::Duration::from_secs(1))?.acquire().await?;
+    /// let reason = guard.lost().await;
+    /// eprintln!("lost {}: {reason}", guard.lock());
     /// # Ok(()) }
     /// ```
     ///
@@ -156,7 +162,8 @@ impl Held {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold has ended. Any other error leaves the hold unchanged.
+    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold is lost, and
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if it was released or handed off. Any other error leaves the hold unchanged.
     ///
     /// # Cancel safety
     ///

@@ -46,7 +46,8 @@ impl AllHeld {
         self.holds().all(Held::is_held)
     }
 
-    /// Waits until any of the holds is lost, and returns the reason. See [`Held::lost`].
+    /// Waits until any of the holds is lost, and returns the reason. See [`Held::lost`]. To stop work at a loss, use
+    /// [`AllGuard::run`].
     ///
     /// # Cancel safety
     ///

@@ -15,6 +15,9 @@ use crate::base::LostReason;
 use crate::engine::{self, HeldSemaphores, IfAbandoned, WorkKind};
 use crate::types::{Done, Error};
 
+/// # Running work
+///
+/// Stop a future when the hold ends.
 impl Held {
     /// Runs `work` for as long as the hold lasts, including renewals.
     ///

@@ -11,6 +11,9 @@ tokio::task_local! {
     pub(crate) static SCOPE: Vec<Held>;
 }
 
+/// # Nested calls
+///
+/// Let code under this hold take the same lock again.
 impl Held {
     /// Runs `work` in a scope where this client re-enters the hold instead of waiting for its lock.
     ///
@@ -18,8 +21,9 @@ impl Held {
     /// options, only [`max_wait`](crate::Lock::max_wait) applies. If the hold is lost, an acquisition in the scope fails
     /// with [`ErrorKind::Lost`](crate::ErrorKind::Lost).
     ///
-    /// The scope covers the current task, and work that it starts with [`run_spawned`](crate::Lock::run_spawned). Pass
-    /// an [`Owner`](crate::Owner) to other tasks.
+    /// The scope covers the current task, and work that it starts with [`run_spawned`](crate::Lock::run_spawned). For
+    /// any other task, move [`guard.reenter()`](crate::Guard::reenter) into it, and open a scope of that guard there. Work
+    /// that has only a `Held` can move a clone instead, but must await the task, because a `Held` does not keep the lock.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

@@ -29,6 +29,9 @@ use crate::types::{Busy, Error, HandOff, Refused, Remaining, limits};
 /// The lock stays taken until its lease expires if the process ends through `process::exit` or a fatal signal. The same
 /// can happen if the guard is dropped after the last runtime has shut down, because nothing then waits for the release.
 ///
+/// A platform that freezes a function after its reply, as AWS Lambda does, can delay the release of a dropped guard until
+/// its lease expires. Await `release` there, or use [`Lock::run`](crate::Lock::run).
+///
 /// A guard in a future is dropped with that future, even if a write is still in flight. If a timeout or a closed
 /// connection can drop the future, do the work in [`run_spawned`](Self::run_spawned).
 ///
@@ -237,8 +240,8 @@ impl Guard {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `duration` is not a valid lease, and
-    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold has ended. After any other error, the hold keeps
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `duration` is not a valid lease or the hold was handed off, and
+    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold is lost. After any other error, the hold keeps
     /// its old deadline.
     ///
     /// # Cancel safety
@@ -279,8 +282,7 @@ impl Guard {
     /// # Errors
     ///
     /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if this is not a read-write lock, and
-    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold has ended. After an error that
-    /// [may have changed the server](Error::may_have_changed_server), treat the hold as a reader.
+    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold is lost. After any other error, treat the hold as a reader.
     ///
     /// # Cancel safety
     ///
@@ -327,8 +329,9 @@ impl Guard {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold has ended.
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if it has other guards, or less than a third of its lease is
+    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold is lost.
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if it was already handed off, is not of a [`Lock`](crate::Lock), is
+    /// on a quorum, has other guards, or has less than a third of its lease
     /// left (see [`confirm`](Held::confirm) and [`confirm_first`](crate::Lock::confirm_first)). The guard then keeps
     /// the hold, which is why this method does not consume it.
     pub fn hand_off(&self) -> Result<HandOff, Error> {
@@ -375,7 +378,9 @@ impl fmt::Debug for Guard {
     }
 }
 
-/// A handle for re-entering a hold from nested code or another task. It does not keep the lock held.
+/// A handle for re-entering a hold with [`Lock::acquire_as`](crate::Lock::acquire_as). It does not keep the lock held.
+///
+/// Nested code that calls `run` or `acquire` needs [`Held::scope`] instead, also in another task.
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

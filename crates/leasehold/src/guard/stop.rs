@@ -6,6 +6,9 @@ use tokio_util::sync::CancellationToken;
 use super::held::Held;
 use super::multi::AllHeld;
 
+/// # Requests to stop
+///
+/// Learn that an operator or another program has asked this holder to finish.
 impl Held {
     /// Waits until another client [asks this holder to stop](crate::Lock::request_stop), and returns the reason, which
     /// can be empty. Never completes if the hold ends first, so a task should also wait for [`ended`](Self::ended).
@@ -24,7 +27,7 @@ impl Held {
     /// # let client = leasehold::memory::Store::new().client();
     /// # let guard = client.lock("import")?.acquire().await?;
     /// tokio::select! {
-    ///     () = import_batch() => println!("finished"),
+    ///     result = guard.timeout(import_batch()) => result?,
     ///     reason = guard.stop_requested() => println!("cleaning up: {reason:?}"),
     /// }
     /// guard.release().await?.into_result()?;

@@ -22,6 +22,9 @@ const MAX_PAUSE: Duration = Duration::from_secs(3660 * 24 * 3600);
 /// The longest reason for a pause, which is stored in the job's record.
 const MAX_REASON_BYTES: usize = 256;
 
+/// # Monitoring and pausing a job
+///
+/// Read or change the job's record on the server.
 impl Lock {
     /// Reads the state of the job that runs in this lock's slots, or `None` if it has no record. Sends one command. See
     /// [`JobStatus`] for an example.

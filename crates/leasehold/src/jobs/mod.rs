@@ -2,6 +2,15 @@
 //!
 //! [`Lock::once`](crate::Lock::once) runs work in a [`Slot`]. With the `schedule` feature, `Lock::scheduler` does that at
 //! each occurrence of a cron schedule. [`JobStatus`] tells whether the job runs as it should.
+//!
+//! # Results
+//!
+//! | Type | Comes from | Tells you | Usual next step |
+//! |---|---|---|---|
+//! | [`Once`] | [`Lock::once`](crate::Lock::once) | Whether the work succeeded, failed or was already done | `into_result()?` |
+//! | [`Ran`] | [`Once::Ran`] | The work's output, and whether its success was recorded | Left to `Once::into_result` |
+//! | [`Success`] | [`Once::AlreadyDone`], [`Lock::last_success`](crate::Lock::last_success) | Who closed a slot, and when | Log it |
+//! | [`Start`] | [`OpenSlot::start`] | Whether the work may start, if you manage the guard yourself | `match` |
 
 pub(crate) mod once;
 #[cfg(feature = "schedule")]

@@ -23,6 +23,9 @@ use crate::primitives::Lock;
 use crate::primitives::deadline::Deadline;
 use crate::types::{Error, ErrorKind};
 
+/// # Running a job once
+///
+/// The module [`jobs`](crate::jobs) has the types for this and the following sections.
 impl Lock {
     /// Runs `work` under the lock, unless it has already succeeded in this slot on any machine.
     ///
@@ -65,10 +68,12 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Exhausted`](crate::ErrorKind::Exhausted) if all attempts of the slot have failed. See also
+    /// [`ErrorKind::Exhausted`](crate::ErrorKind::Exhausted) if all attempts of the slot have failed, and
+    /// [`ErrorKind::TooSoon`] if the delay after a failure would outlast `max_wait`. See also
     /// [`run`](Self::run), [`check_slot`](Self::check_slot) and [`OpenSlot::start`]. Like
     /// [`acquire`](Self::acquire), it keeps retrying while the server is unreachable. Once `work` has completed, it does
-    /// not fail: [`Ran::record`] reports a success that could not be recorded.
+    /// not fail: [`Ran::record`] reports a success that could not be recorded. [`ErrorKind::Lost`] from this call
+    /// therefore means that `work` has not completed, and in that `record` that it has.
     ///
     /// # Cancel safety
     ///

@@ -27,6 +27,9 @@ use crate::job_records::{FailedAttempt, Missed, Pause, Slot, SlotAttempt, Succes
 use crate::primitives::Lock;
 use crate::types::{Error, ErrorKind};
 
+/// # Running a job step by step
+///
+/// Use this instead of [`once`](Self::once) if you manage the guard yourself.
 impl Lock {
     /// Reads whether a slot is open. Sends one command, or two for a period or a schedule.
     ///
@@ -37,7 +40,7 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Paused`] if the job is paused,
+    /// [`ErrorKind::Paused`] if the job is paused or a pause has skipped this occurrence,
     /// [`ErrorKind::Exhausted`] if all attempts of the slot have failed or one was stopped, [`ErrorKind::Invalid`] for a lock of a
     /// [`QuorumClient`](crate::QuorumClient), and [`ErrorKind::Foreign`] if another value is at a key of the slot or of
     /// the job. It also fails if the server refuses, or cannot be reached in three attempts.

@@ -6,6 +6,9 @@ use crate::job_records::{FailedAttempt, Slot};
 use crate::primitives::Lock;
 use crate::types::Error;
 
+/// # Retrying a job
+///
+/// Allow another attempt after you have fixed the cause of a failure.
 impl Lock {
     /// Gives a failed or stopped slot one more attempt, and returns its failure. With `None`, this is the slot of the
     /// job's [current failure](crate::JobStatus::is_failed). Sends up to three commands.

@@ -35,6 +35,9 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// requests, so a limit near zero would skip occurrences that are on time.
 const MIN_LATENESS: Duration = Duration::from_secs(1);
 
+/// # Running a job on a schedule
+///
+/// Every instance runs the loop, and one of them does each occurrence.
 impl Lock {
     /// Returns a loop that runs a job under this lock at each occurrence of a [`Slot::cron`]. Sends nothing.
     ///

@@ -42,6 +42,9 @@ pub struct Lock {
     pub(crate) patience: Patience,
 }
 
+/// # Inspecting and stopping the holder
+///
+/// These methods do not take the lock.
 impl Lock {
     pub(crate) fn new(driver: Arc<Driver>, keys: Keys, lease: Duration, label: &str) -> Self {
         Self {
@@ -224,10 +227,16 @@ impl Lock {
         let result = engine::pass(&self.driver.context, &self.spec, patience, None).await?;
         Ok(matches!(result, Acquired::Held(())))
     }
+}
 
+/// # Using an existing hold
+///
+/// Re-enter a hold of this process, or take one over from another.
+impl Lock {
     /// Re-enters the hold of `owner`, with the same token, without a command. See [`Owner`] for an example.
     ///
-    /// It equals [`acquire`](Self::acquire) in the hold's [scope](crate::Held::scope), for a task outside that scope.
+    /// It opens no [scope](crate::Held::scope), so the guard's work does not wait for concurrent calls, and a nested
+    /// `acquire` does not re-enter the hold.
     ///
     /// # Errors
     ///
@@ -249,7 +258,9 @@ impl Lock {
     /// # Errors
     ///
     /// [`ErrorKind::Lost`] if the hold has ended or was already adopted, and [`ErrorKind::Invalid`] if it belongs to
-    /// another lock. It also fails if the server refuses, or cannot be reached in three attempts. The hold can then
+    /// another lock or the client uses a quorum.
+    ///
+    /// It also fails if the server refuses, or cannot be reached in three attempts. The hold can then
     /// still be adopted. Once a request [may have changed the server](Error::may_have_changed_server), as when a
     /// replica does not acknowledge it, temporary failures are retried for one lease, and an error releases the lock.
     ///

@@ -1,5 +1,6 @@
 //! The lock types.
 
+// rustdoc lists the `impl` blocks of `Lock` in the order of these modules.
 mod run;
 
 mod options;

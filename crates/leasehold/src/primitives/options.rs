@@ -9,6 +9,9 @@ use crate::engine::Patience;
 use crate::lease::LeaseKind;
 use crate::types::{Busy, Error, limits};
 
+/// # Options
+///
+/// Each method returns a handle with the option set, and sends nothing.
 impl Lock {
     /// Returns a handle whose calls wait for the lock for at most `limit` each, and then fail with
     /// [`ErrorKind::Busy`](crate::ErrorKind::Busy). By default there is no limit. With a limit of zero, a call only

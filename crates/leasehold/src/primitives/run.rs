@@ -8,6 +8,9 @@ use crate::engine::{self, Acquired};
 use crate::guard::{Guard, Held};
 use crate::types::{Done, Error};
 
+/// # Acquiring
+///
+/// Take the lock for some work, or get a guard.
 impl Lock {
     /// Waits for the lock, runs `work`, and releases the lock, also if `work` panics.
     ///
@@ -85,7 +88,8 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// See [`run`](Self::run).
+    /// See [`run`](Self::run). It also fails with [`ErrorKind::Lost`](crate::ErrorKind::Lost) if a lock of the caller's
+    /// scope is lost, and with [`ErrorKind::Closed`](crate::ErrorKind::Closed) if the runtime shuts down during `work`.
     ///
     /// # Cancel safety
     ///
@@ -108,8 +112,11 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// Fails if the server refuses permanently, the key holds a value that is not a lock, the queue has reached
-    /// [`max_waiters`](Self::max_waiters), or the client is closed. With [`max_wait`](Self::max_wait) or
+    /// Fails if the server denies access or is out of memory, another primitive or a value that is not a lock uses the
+    /// name, the queue has reached [`max_waiters`](Self::max_waiters), or the client is closed.
+    /// In the scope of a lost hold, it fails with [`ErrorKind::Lost`](crate::ErrorKind::Lost).
+    ///
+    /// With [`max_wait`](Self::max_wait) or
     /// [`no_wait`](Self::no_wait), it also fails if the lock stays [busy](crate::ErrorKind::Busy) or the server unreachable.
     /// Outside a tokio runtime, it fails with [`ErrorKind::Invalid`](crate::ErrorKind::Invalid).
     ///

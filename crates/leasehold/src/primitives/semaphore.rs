@@ -17,6 +17,8 @@ use crate::types::{Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
 /// Each handle applies its own size to its requests, which lets a rolling deployment change the size.
 /// [`resize`](Self::resize) overrides the size for all clients.
 ///
+/// Do not fence writes with the [token](crate::Held::token) of a permit.
+///
 /// ```
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), leasehold::Error> {

@@ -14,6 +14,9 @@ use crate::backend::api::{BackendError, Observation};
 use crate::engine::Watcher;
 use crate::types::{Error, Seen};
 
+/// # Watching
+///
+/// Follow the changes of the holder.
 impl Lock {
     /// Returns a stream of the lock's state: the current one first, and then each change. See [`Watch`].
     ///

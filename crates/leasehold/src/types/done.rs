@@ -76,7 +76,8 @@ impl<T, E: From<Error>> Done<Result<T, E>> {
     ///
     /// # Errors
     ///
-    /// The error of the work, or else that of [`into_output`](Self::into_output).
+    /// The error of the work, or else that of [`into_output`](Self::into_output). A release reports an outage as
+    /// [`Outcome::Unknown`], so a [temporary](Error::is_temporary) error is always the work's own, as from a second lock.
     pub fn into_result(self) -> Result<T, E> {
         let Self { output, release, lock, stopped } = self;
         Ok(Done { output: output?, release, lock, stopped }.into_output()?)

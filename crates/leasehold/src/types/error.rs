@@ -15,8 +15,8 @@ pub enum ErrorKind {
     /// An argument, option or URL is invalid, the server is of an unsupported type, or a store's fencing mark is
     /// impossibly high. Retrying does not help.
     Invalid,
-    /// The server cannot be reached or is temporarily refusing commands. Retry later, but do not repeat the work if only
-    /// its [release](Phase::Release) or [record](Phase::Record) failed.
+    /// The server cannot be reached or is temporarily refusing commands. Retry later. From
+    /// [`into_result`](crate::Done::into_result), this is the work's own error, so the work is probably unfinished.
     Unavailable,
     /// The server did not reply in time. Retry as for [`Unavailable`](Self::Unavailable).
     TimedOut,

@@ -132,9 +132,7 @@ impl fmt::Display for Topology {
 /// Use a lease of at least ten round trips to the server. With a shorter one, a waiter may never get a usable hold.
 ///
 /// Every failover causes such a pause, until the old primary has become a replica. A hold needs a lease of twice the
-/// pause. It lasted 16 s after `SENTINEL FAILOVER`, and 22 s after a crash with `down-after-milliseconds 5000` and a
-/// restart right after the promotion (one run each of `leasehold run -n --replicas 1` in a loop; Redis 7.0.15 with
-/// default settings, one replica and three Sentinels on loopback).
+/// pause. The manual's page "Deployments" has measurements.
 ///
 /// # Examples
 ///

@@ -1,4 +1,4 @@
-//! Prints the figures of the rustdoc of `ClientBuilder::redisson`.
+//! Prints the figures of docs/reference/redisson.md.
 
 use std::cell::OnceCell;
 use std::time::{Duration, Instant};
