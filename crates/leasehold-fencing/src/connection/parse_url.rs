@@ -11,7 +11,7 @@ use url::Url;
 
 use self::parameters::{NO_DATABASE_IN_CLUSTER, SENTINEL_FORM};
 
-const USUAL_FORM: &str = "write redis[s][-cluster]://[user:password@]host:port[/database]";
+const USUAL_FORM: &str = "write redis[s]://[user:password@]host:port[/database], redis[s]-cluster://host:port,host:port or redis+unix:///path";
 
 pub(crate) fn parse_url(url: &str) -> Result<Config, Error> {
     let (url, further_hosts) = hosts::split(url);
@@ -27,12 +27,12 @@ pub(crate) fn parse_url(url: &str) -> Result<Config, Error> {
              for TLS",
         )),
     }?;
+    hosts::complete(&mut config.server, &further_hosts).map_err(invalid)?;
     // fred ignores the path of a cluster's URL, whereas the lock client selects that database on Valkey.
     if config.server.is_clustered() && !url.path().trim_matches(['/', '0']).is_empty() {
         return Err(invalid(NO_DATABASE_IN_CLUSTER));
     }
     parameters::check(&url, &config).map_err(|cause| invalid(&cause))?;
-    hosts::complete(&mut config.server, &further_hosts).map_err(invalid)?;
     Ok(config)
 }
 

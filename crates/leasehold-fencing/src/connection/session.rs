@@ -168,8 +168,8 @@ fn explain_certificate(client: &Client, error: Error) -> Error {
     if !client.is_clustered() || !error.details().contains("NotValidForName") {
         return error;
     }
-    let advice = "if the cluster announces addresses that its certificates do not list, use `Client::redis_fence` of \
-                  leasehold, or pass `connect` a `Config` with a `TlsHostMapping`";
+    let advice = "put the certificate's name into the URL, and if the cluster announces other addresses, use \
+                  `Client::redis_fence` of leasehold, or pass `connect` a `Config` with a `TlsHostMapping`";
     Error::new(error.kind().clone(), format!("{}; {advice}", error.details()))
 }
 

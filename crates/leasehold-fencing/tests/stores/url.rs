@@ -33,7 +33,9 @@ async fn a_list_of_cluster_nodes_works_if_the_first_is_down() {
     let Some(cluster) = Cluster::start(2, 1).await else { return };
     let [primary, .., replica] = cluster.nodes() else { unreachable!() };
     replica.kill().await;
-    assert_fences_writes(&list_url("redis-cluster", primary, [replica, primary])).await;
+    // fred tries the hosts in the order of their names.
+    let url = list_url("redis-cluster", primary, [replica, primary]).replace(",127.0.0.1", ",localhost");
+    assert_fences_writes(&url).await;
 }
 
 #[tokio::test]

@@ -42,8 +42,9 @@ pub(super) fn complete(config: &mut ServerConfig, further: &[&str]) -> Result<()
 }
 
 fn parse(host: &str, default_port: u16) -> Option<Server> {
-    // .NET's clients put options such as `ssl=true` and `password=…` into this list.
-    if host.contains('=') {
+    // .NET's clients put options such as `ssl=true` and `password=…` into this list. A list of URLs leaves
+    // the second one's `redis:` in it.
+    if host.contains('=') || host.ends_with(':') {
         return None;
     }
     let url = Url::parse(&format!("redis://{}", host.trim())).ok()?;

@@ -6,42 +6,49 @@ use url::{Url, form_urlencoded};
 pub(super) const SENTINEL_FORM: &str =
     "write redis[s]-sentinel://[user:password@]host:port,host:port[/database]?sentinelServiceName=NAME";
 
-pub(super) const NO_DATABASE_IN_CLUSTER: &str =
-    "fred uses only database 0 of a cluster; for another one, use `Client::redis_fence` of leasehold";
+pub(super) const NO_DATABASE_IN_CLUSTER: &str = "fred uses only database 0 of a cluster; remove the database, or on Valkey use `Client::redis_fence` of leasehold";
 
 const NO_LOGIN: &str =
     "a parameter cannot set the login; write user:password@ before the host, which is localhost for a socket";
 
 const NO_TLS: &str = "a parameter implies TLS, but the scheme has none; write rediss://, rediss-cluster:// or \
-                      rediss-sentinel://";
+                      rediss-sentinel://, or remove the parameter if the server has no TLS";
 
 /// Fails if a parameter of `url` contradicts `config`, which is fred's reading of it.
 pub(super) fn check(url: &Url, config: &Config) -> Result<(), String> {
-    // Unlike fred, the lock client does not read `+` as a space.
+    // Unlike fred, the lock client does not read `+` in a primary's name as a space.
     let query = url.query().unwrap_or_default().replace('+', "%2B");
-    for (name, value) in form_urlencoded::parse(query.as_bytes()) {
-        let name = name.replace(['_', '-'], "").to_ascii_lowercase();
-        if implies_tls(&name, &value) && !config.uses_tls() {
+    let parameters = form_urlencoded::parse(query.as_bytes())
+        .map(|(name, value)| (name.replace(['_', '-'], "").to_ascii_lowercase(), value));
+    // A template may keep its TLS settings beside `ssl=false`.
+    let has_switch = parameters.clone().any(|(name, _)| is_tls_switch(&name));
+    for (name, value) in parameters {
+        let implies_tls =
+            if is_tls_switch(&name) { !is_off(&value) } else { !has_switch && is_tls_setting(&name, &value) };
+        if implies_tls && !config.uses_tls() {
             return Err(NO_TLS.to_owned());
         }
-        if !value.is_empty() {
-            check_selection(&name, &value, config)?;
-        }
+        check_selection(&name, &value, config)?;
     }
     Ok(())
 }
 
-fn implies_tls(name: &str, value: &str) -> bool {
-    let is_off = matches!(&*value.to_ascii_lowercase(), "false" | "no" | "0" | "off" | "disable");
+fn is_tls_switch(name: &str) -> bool {
+    matches!(name, "ssl" | "tls" | "usessl" | "usetls")
+}
+
+fn is_off(value: &str) -> bool {
+    matches!(&*value.to_ascii_lowercase(), "false" | "no" | "0" | "off" | "disable")
+}
+
+fn is_tls_setting(name: &str, value: &str) -> bool {
     match name {
+        _ if value.is_empty() => false,
         // Turning verification off still leaves the connection encrypted.
         "sslcertreqs" | "sslcheckhostname" | "verifypeer" => true,
-        "ssl" | "tls" | "usessl" | "usetls" | "sslmode" | "skipverify" => !is_off,
-        // A certificate or a key, as in `ssl_ca_certs`.
-        _ => {
-            let setting = name.strip_prefix("ssl").or(name.strip_prefix("tls")).unwrap_or_default();
-            ["ca", "cert", "key"].iter().any(|file| setting.starts_with(file)) && !value.is_empty()
-        }
+        // The lock client ignores every timeout.
+        _ if name.contains("timeout") => false,
+        _ => (name.starts_with("ssl") || name.starts_with("tls") || name == "skipverify") && !is_off(value),
     }
 }
 
@@ -57,6 +64,7 @@ fn check_selection(name: &str, value: &str, config: &Config) -> Result<(), Strin
         {
             Err(format!("a parameter cannot select the database; {}", database_advice(&config.server)))
         }
+        _ if value.is_empty() => Ok(()),
         "user" | "username" if value != config.username.as_deref().unwrap_or("default") => {
             Err(NO_LOGIN.to_owned())
         }

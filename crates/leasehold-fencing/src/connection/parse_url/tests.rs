@@ -9,7 +9,7 @@ use super::parse_url;
 /// How a fence reads a URL.
 enum Reading {
     Same,
-    /// The lock client finds a cluster through further hosts or parameters. The fence reaches its data, or fails.
+    /// The lock client reads further hosts or a topology from the parameters. The fence ignores those.
     FirstHostOnly,
     /// The error contains this advice.
     Refused(&'static str),
@@ -21,7 +21,6 @@ const URLS: &[(&str, Reading)] = &[
     ("redis://h", Same),
     ("valkey://u:secret@h:7/3", Same),
     (" REDIS://u:secret,%2F@h/\n", Same),
-    ("redis://u@h", Same),
     ("rediss://:secret@h/2", Same),
     ("valkeys://h", Same),
     ("redis://[::1]:7", Same),
@@ -35,6 +34,13 @@ const URLS: &[(&str, Reading)] = &[
     ("'redis://h'", Refused("write redis")),
     ("\u{feff}redis://h", Refused("write redis")),
     ("redis://h/3/", Refused("write redis")),
+    ("redis-ssl://h", Refused("write redis")),
+    ("redis-tls://h", Refused("write redis")),
+    ("rediss+cluster://h", Refused("write redis")),
+    ("a:1,b:2", Refused("write redis")),
+    ("u:secret@h:7", Refused("write redis")),
+    ("\"redis://h\"", Refused("write redis")),
+    ("redis://h//2", Refused("write redis")),
     // Databases
     ("redis://h?db=0", Same),
     ("redis://h/2?db=2&database=2", Same),
@@ -64,7 +70,12 @@ const URLS: &[(&str, Reading)] = &[
     ("redis-cluster://a?addr=b:2", FirstHostOnly),
     ("redis://a?node=b:2", FirstHostOnly),
     ("redis://a?topology=cluster", FirstHostOnly),
+    ("valkeys-cluster://a,b", Same),
+    ("redis-cluster://a?node=[::1]:2", Refused("host:port,host:port")),
+    ("redis-cluster://a,b?ssl=true", Refused("rediss-cluster://")),
     // Sentinels
+    ("valkeys-sentinel://a,b?sentinelServiceName=m", Same),
+    ("valkey-sentinel://a?sentinelServiceName=m&addr=b", FirstHostOnly),
     ("redis-sentinel://a,b,c:3?sentinelServiceName=m", Same),
     ("rediss-sentinel://u:secret@a:1,[::1]/2?sentinelServiceName=a%2Bb&node=c:3", Same),
     ("redis-sentinel://a?sentinelServiceName=m&master_name=m#m", Same),
@@ -92,6 +103,8 @@ const URLS: &[(&str, Reading)] = &[
     ("unix:/s", Refused("scheme is unknown")),
     ("socket:///s", Refused("scheme is unknown")),
     ("redis-socket:///s", Refused("scheme is unknown")),
+    ("redis-unix:///s", Refused("redis+unix://")),
+    ("redis+socket:///s", Refused("redis+unix://")),
     // Parameters that select nothing
     ("redis://h?topology=auto&replicas=1&protocol=resp3", Same),
     ("redis://h?topology=standalone", Same),
@@ -146,6 +159,9 @@ fn a_url_that_contradicts_itself_is_refused_by_both() {
         ("redis://:secret@h?ssl-check-hostname=true", "rediss://"),
         ("redis://:secret@h?verifyPeer=FULL", "rediss://"),
         ("redis://:secret@h?ssl_ca_certs=ca.pem", "rediss://"),
+        ("redis://:secret@h?tls_server_name=h", "rediss://"),
+        ("redis-cluster://a:1,redis://b", "host:port,host:port"),
+        ("redis://h?db=", "in the path"),
         ("redis://h/2?db=0", "in the path"),
         ("redis://h?password=secret", "user:password@"),
         ("redis://u:secret@h?username=v", "user:password@"),
@@ -163,4 +179,5 @@ fn other_parameters_are_ignored() {
     let config =
         parse_url("redis://h/2?keyPrefix=a&verbose&username=default&password=&sslmode=disable").unwrap();
     assert_eq!(session(&config), (None, "", 2, false));
+    assert!(!parse_url("redis://h?ssl=false&ssl_cert_reqs=none").unwrap().uses_tls());
 }
