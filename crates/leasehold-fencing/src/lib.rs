@@ -45,7 +45,7 @@
 //!
 //! # Fencing a SQL write
 //!
-//! With sqlx, open the transaction with `SqlFence::begin`. With any other library for PostgreSQL, MySQL or MariaDB,
+//! With sqlx, open the transaction with the fence's `begin`. With any other library for PostgreSQL, MySQL or MariaDB,
 //! install the SQL function `fence_check` from [`migration`], call it first in the transaction, and convert its errors
 //! with [`FenceError::from_sql`].
 //!

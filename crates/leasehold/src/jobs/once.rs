@@ -73,7 +73,7 @@ impl Lock {
     /// [`run`](Self::run), [`check_slot`](Self::check_slot) and [`OpenSlot::start`]. Like
     /// [`acquire`](Self::acquire), it keeps retrying while the server is unreachable. Once `work` has completed, it does
     /// not fail: [`Ran::record`] reports a success that could not be recorded. [`ErrorKind::Lost`] from this call
-    /// therefore means that `work` has not completed, and in that `record` that it has.
+    /// therefore means that `work` has not completed. In `Ran::record`, it means that `work` has completed.
     ///
     /// # Cancel safety
     ///
