@@ -32,7 +32,9 @@ async fn an_acquisition_fails_as_invalid_but_reentry_works() -> Result<(), Error
     let client = client(&server).await;
     let lock = client.lock("a")?;
     let guard = acquire_free(&lock).await;
+    let url = server.url();
     let outside = move || {
+        assert_refused(Client::connect(&url));
         assert_refused(lock.acquire());
         assert_refused(lock.no_wait().acquire());
         assert_refused(lock.run_spawned(async |_| ()));
@@ -42,6 +44,8 @@ async fn an_acquisition_fails_as_invalid_but_reentry_works() -> Result<(), Error
         assert_refused(client.semaphore("b", 2)?.acquire());
         assert_limited_calls_are_refused(&client)?;
         assert_eq!(block_on(guard.scope(lock.acquire()))?.token(), guard.token());
+        leasehold::blocking::Client::from(client).close_within(SOON);
+        assert_eq!(block_on(lock.inspect()).unwrap_err().kind(), ErrorKind::Closed);
         Ok(())
     };
     std::thread::spawn(outside).join().unwrap()

@@ -13,7 +13,7 @@ use crate::backend::{Connector, Endpoint, Environment, NodeConfig, Quorum, Route
 #[cfg(feature = "memory")]
 use crate::backend::{MEMORY_ADDRESS, Memory, MemoryConnection};
 use crate::base::{Background, Moment};
-use crate::engine::{Driver, Settings};
+use crate::engine::{Driver, Settings, ensure_runtime};
 use crate::types::{Ack, Error, ErrorKind, Phase, Topology};
 
 impl ClientBuilder {
@@ -55,6 +55,7 @@ impl ClientBuilder {
                 None,
             ));
         }
+        ensure_runtime()?;
         self.connect_in(Environment::around(start_background()?)).await
     }
 

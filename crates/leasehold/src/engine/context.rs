@@ -144,11 +144,17 @@ impl Context {
 
     /// Fails if the backend's requests would panic because the caller has no runtime.
     pub(super) fn ensure_can_send(&self, keys: &Keys) -> Result<(), Error> {
-        if self.backend.needs_runtime() { ensure_runtime(keys) } else { Ok(()) }
+        if !self.backend.needs_runtime() {
+            return Ok(());
+        }
+        ensure_runtime().map_err(|error| {
+            // A runtime would not help the caller of a closed client.
+            let error = if self.is_closing() { BackendError::closed().into() } else { error };
+            error.with_lock(keys.full_name())
+        })
     }
 
     /// Returns `true` once `close` has been called.
-    #[cfg(feature = "schedule")]
     pub(crate) fn is_closing(&self) -> bool {
         self.closing.is_cancelled()
     }
@@ -243,7 +249,7 @@ impl Context {
 }
 
 /// Fails outside a tokio runtime, where setting a timer would panic.
-pub(super) fn ensure_runtime(keys: &Keys) -> Result<(), Error> {
+pub(crate) fn ensure_runtime() -> Result<(), Error> {
     let message = "this async method needs a tokio runtime; without one, use `leasehold::blocking` (feature `blocking`)";
-    Handle::try_current().map(drop).map_err(|_| Error::invalid(message).with_lock(keys.full_name()))
+    Handle::try_current().map(drop).map_err(|_| Error::invalid(message))
 }

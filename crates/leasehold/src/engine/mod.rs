@@ -17,7 +17,7 @@ mod shutdown;
 mod state;
 mod tasks;
 
-pub(crate) use context::Settings;
+pub(crate) use context::{Settings, ensure_runtime};
 pub(crate) use driver::{Driver, close};
 pub(crate) use events::loss::{ensure_held, hold_state, lose};
 pub(crate) use events::work::{end_work, lease_of, move_to_current_task};

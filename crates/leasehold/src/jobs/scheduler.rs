@@ -81,7 +81,8 @@ impl Lock {
 ///
 /// Failures are logged with the target `leasehold::schedule`, and [`Lock::job_status`] reports them. The last failed
 /// attempt of an occurrence is an `ERROR`, unless it was asked to stop or its client was closed. An attempt is also the last
-/// if its retry would not be due before the next occurrence. Other failures are warnings.
+/// if its retry would not be due before the next occurrence. Other failures are warnings. An attempt whose success
+/// cannot be recorded counts as failed.
 ///
 /// A run that hangs blocks all later ones, so set [`Lock::max_hold`].
 ///

@@ -68,7 +68,11 @@ impl TimeLimit {
 
     /// Fails if the limit needs a timer, and the caller has no runtime.
     pub(crate) fn ensure_timer(self, keys: &Keys) -> Result<(), Error> {
-        if self.is_set() { ensure_runtime(keys) } else { Ok(()) }
+        if self.is_set() {
+            ensure_runtime().map_err(|error| error.with_lock(keys.full_name()))
+        } else {
+            Ok(())
+        }
     }
 
     pub(super) fn is_set(self) -> bool {

@@ -24,6 +24,10 @@ impl ReportedOutage {
         *self.0.lock() = Some((keys.clone(), needed));
     }
 
+    pub(crate) fn is_ongoing(&self) -> bool {
+        self.0.lock().is_some()
+    }
+
     /// Returns `true`, once, if `evidence` from the server of `keys` ends the outage. In a cluster, the other shards keep
     /// replying during the outage of one.
     pub(crate) fn try_end(&self, backend: &dyn Backend, keys: &Keys, evidence: Evidence) -> bool {

@@ -19,7 +19,12 @@ impl WarningLimit {
     /// Counts an event. If a warning is due, returns the number of events since the last one.
     pub(crate) fn count(&mut self, now: Moment) -> Option<u64> {
         self.events += 1;
-        if now < self.next_warning {
+        self.take_due(now)
+    }
+
+    /// Returns the number of events since the last warning, if there are any and another warning is allowed.
+    pub(crate) fn take_due(&mut self, now: Moment) -> Option<u64> {
+        if self.events == 0 || now < self.next_warning {
             return None;
         }
         self.next_warning = now + INTERVAL;

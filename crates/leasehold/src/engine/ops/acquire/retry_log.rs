@@ -12,7 +12,14 @@ pub(super) fn log_failed_request(acquisition: &Acquisition<'_>, error: &BackendE
     let Acquisition { context, spec, owner, .. } = *acquisition;
     let lock = spec.keys.name();
     // The number of calls that have begun to retry since the last warning, if another warning is due.
-    let calls = if retry == 0 { context.outage_retries.lock().count(context.now()) } else { None };
+    let calls = if retry == 0 {
+        context.outage_retries.lock().count(context.now())
+    } else if context.outage.is_ongoing() {
+        None
+    } else {
+        // The limit has suppressed the warning about a second outage, so the log still ends with the recovery.
+        context.outage_retries.lock().take_due(context.now())
+    };
     if let Some(calls) = calls {
         warn!(lock, %owner, calls, fault = %error, "the server is unavailable; retrying");
         context.outage.begin(&spec.keys, error);

@@ -61,3 +61,18 @@ fn a_reply_is_no_recovery_while_the_replicas_are_missing() {
         },
     );
 }
+
+#[test]
+fn a_second_outage_is_logged_once_the_rate_limit_allows_it() {
+    Rig::run(async |rig| {
+        for (count, outage) in [(1, SECOND * 5), (2, SECOND * 80)] {
+            rig.world.network().machines[0].is_frozen = true;
+            let waiter = rig.spawn(&rig.lock);
+            sleep(outage).await;
+            assert_eq!(logged(), [count, count - 1]);
+            rig.world.network().machines[0].is_frozen = false;
+            serve(SECOND * 15, [waiter]).await;
+            assert_eq!(logged(), [count, count]);
+        }
+    });
+}
