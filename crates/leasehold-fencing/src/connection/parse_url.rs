@@ -11,7 +11,8 @@ use url::Url;
 
 use self::parameters::{NO_DATABASE_IN_CLUSTER, SENTINEL_FORM};
 
-const USUAL_FORM: &str = "write redis[s]://[user:password@]host:port[/database], redis[s]-cluster://host:port,host:port or redis+unix:///path";
+const USUAL_FORM: &str = "write redis[s]://[user:password@]host:port[/database], \
+                          redis[s]-cluster://host:port,host:port or redis+unix:///path";
 
 pub(crate) fn parse_url(url: &str) -> Result<Config, Error> {
     let (url, further_hosts) = hosts::split(url);

@@ -163,7 +163,8 @@ impl Held {
     /// # Errors
     ///
     /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold is lost, and
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if it was released or handed off. Any other error leaves the hold unchanged.
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if it was released or handed off. Any other error leaves
+    /// the hold unchanged.
     ///
     /// # Cancel safety
     ///

@@ -19,18 +19,18 @@ pub(super) fn split(url: &str) -> (String, Vec<&str>) {
 
 /// Adds the `further` hosts to fred's result, and makes its IPv6 addresses valid names for TLS.
 pub(super) fn complete(config: &mut ServerConfig, further: &[&str]) -> Result<(), &'static str> {
+    if let ServerConfig::Centralized { server } = config {
+        remove_brackets(server);
+    }
+    #[allow(
+        clippy::match_wildcard_for_single_variants,
+        reason = "a feature of fred adds a variant for sockets"
+    )]
     let (hosts, default_port) = match config {
         ServerConfig::Clustered { hosts, .. } => (hosts, CLUSTER_PORT),
         ServerConfig::Sentinel { hosts, .. } => (hosts, SENTINEL_PORT),
-        _ if !further.is_empty() => {
-            return Err("a list of hosts needs redis[s]-cluster:// or redis[s]-sentinel://");
-        }
-        single => {
-            if let ServerConfig::Centralized { server } = single {
-                remove_brackets(server);
-            }
-            return Ok(());
-        }
+        _ if further.is_empty() => return Ok(()),
+        _ => return Err("a list of hosts needs redis[s]-cluster:// or redis[s]-sentinel://"),
     };
     for host in further {
         hosts.push(

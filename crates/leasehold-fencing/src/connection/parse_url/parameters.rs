@@ -6,7 +6,8 @@ use url::{Url, form_urlencoded};
 pub(super) const SENTINEL_FORM: &str =
     "write redis[s]-sentinel://[user:password@]host:port,host:port[/database]?sentinelServiceName=NAME";
 
-pub(super) const NO_DATABASE_IN_CLUSTER: &str = "fred uses only database 0 of a cluster; remove the database, or on Valkey use `Client::redis_fence` of leasehold";
+pub(super) const NO_DATABASE_IN_CLUSTER: &str = "fred uses only database 0 of a cluster; remove the database, \
+    or on Valkey use `Client::redis_fence` of leasehold";
 
 const NO_LOGIN: &str =
     "a parameter cannot set the login; write user:password@ before the host, which is localhost for a socket";
