@@ -69,6 +69,7 @@ pub(crate) struct Context {
     pub(super) outage_retries: Mutex<WarningLimit>,
     /// The same for a call that retries because too little of its lease was left.
     pub(super) lease_retries: Mutex<WarningLimit>,
+    /// The outage whose end the client has yet to log.
     pub(super) outage: ReportedOutage,
     /// Limits how often the client warns that a renewal has failed.
     pub(super) holds_at_risk: Mutex<BurstLimit>,

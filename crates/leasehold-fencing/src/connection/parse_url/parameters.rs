@@ -87,6 +87,7 @@ fn database_advice(server: &ServerConfig) -> &'static str {
     } else if server.is_unix_socket() {
         "for a socket, pass it to `connect` in a `Config`"
     } else {
-        "put it in the path, as in redis://host/1"
+        "put it in the path, as in redis://host/1. If an earlier version has accepted this URL, it has ignored the \
+         parameter, so remove that to keep your marks and counters"
     }
 }

@@ -75,7 +75,7 @@ pub(crate) struct Acquisition<'a> {
     pub(in crate::engine::ops) admission: CallAdmission<'a>,
     /// The lock was found taken, so the metrics count this acquisition as a waiter.
     is_blocked: bool,
-    /// Open from then until the wait ends.
+    /// The `wait` span, which is open while the call counts as a waiter.
     wait_span: Option<Box<Span>>,
     /// When the call began, for the elapsed time in errors and logs.
     pub(super) started: Moment,

@@ -28,7 +28,8 @@ fn lock_of(client: &AnyClient) -> Lock {
 /// Runs `test` with a handle to a lock that another client holds.
 fn behind_a_holder(test: impl AsyncFn(Lock)) {
     Scene::run(Layout::Standalone, async |scene| {
-        let (holder, waiter) = (peer(&scene).await, peer(&scene).await);
+        let holder = peer(&scene).await;
+        let waiter = peer(&scene).await;
         let _guard = hold(&lock_of(&holder.any)).await;
         test(lock_of(&waiter.any)).await;
     });
@@ -79,7 +80,8 @@ fn a_repeated_call_does_not_warn_of_the_same_hold_again() {
 #[test]
 fn a_call_behind_silent_ones_warns_after_its_own_minute() {
     behind_a_holder(async |lock| {
-        let (limited, observed) = (lock.max_wait(MINUTE * 60), lock.clone().on_wait(|_| {}));
+        let limited = lock.max_wait(MINUTE * 60);
+        let observed = lock.clone().on_wait(|_| {});
         let mut silent =
             Box::pin(async { join!(limited.acquire(), observed.acquire(), lock.wait_until_free()) });
         blocked_for(MINUTE * 3, &mut silent).await;
@@ -106,7 +108,8 @@ fn a_call_that_is_not_polled_leaves_the_warning_to_the_next() {
 #[test]
 fn the_rate_limit_delays_warnings_but_loses_none() {
     Scene::run(Layout::Standalone, async |scene| {
-        let (holder, waiter) = (peer(&scene).await, peer(&scene).await);
+        let holder = peer(&scene).await;
+        let waiter = peer(&scene).await;
         let mut guards = Vec::new();
         for name in (0..20).map(|number| number.to_string()) {
             guards.push(hold(&holder.any.lock(&name).unwrap()).await);
@@ -127,7 +130,8 @@ fn only_this_librarys_holder_of_an_exclusive_lock_is_reported() {
         rig.admin(&["SET", "a", "another library", "PX", "600000"]);
         let reserved = lock("reserved").min_hold(MINUTE * 10).unwrap();
         release(hold(&reserved).await).await;
-        let (writer, permit) = (shared(&lock("writer"), Share::WRITER), permits(&lock("permit"), 1, 1));
+        let writer = shared(&lock("writer"), Share::WRITER);
+        let permit = permits(&lock("permit"), 1, 1);
         let _guards = (hold(&writer).await, hold(&permit).await);
         let calls = [&rig.lock, &reserved, &writer, &permit].map(|lock| rig.spawn(lock));
         blocked_for(DUE, futures_util::future::select_all(calls)).await;
