@@ -81,13 +81,17 @@ fn check_selection(name: &str, value: &str, config: &Config) -> Result<(), Strin
     }
 }
 
-fn database_advice(server: &ServerConfig) -> &'static str {
+fn database_advice(server: &ServerConfig) -> String {
     if server.is_clustered() {
-        NO_DATABASE_IN_CLUSTER
-    } else if server.is_unix_socket() {
-        "for a socket, pass it to `connect` in a `Config`"
-    } else {
-        "put it in the path, as in redis://host/1. If an earlier version has accepted this URL, it has ignored the \
-         parameter, so remove that to keep your marks and counters"
+        return NO_DATABASE_IN_CLUSTER.to_owned();
     }
+    let remedy = if server.is_unix_socket() {
+        "in a `Config` for `connect`"
+    } else {
+        "in the path, as in redis://host/1"
+    };
+    format!(
+        "if this URL worked with an earlier version, remove the parameter to keep your marks and counters. \
+         Otherwise, put the database {remedy}"
+    )
 }

@@ -175,6 +175,13 @@ fn a_url_that_contradicts_itself_is_refused_by_both() {
 }
 
 #[test]
+fn a_refused_database_parameter_says_how_to_keep_existing_data() {
+    for url in ["redis://h?database=2", "redis+unix:///s?database=2"] {
+        assert_refused(url, "remove the parameter to keep");
+    }
+}
+
+#[test]
 fn other_parameters_are_ignored() {
     let config =
         parse_url("redis://h/2?keyPrefix=a&verbose&username=default&password=&sslmode=disable").unwrap();
