@@ -1,7 +1,7 @@
 //! Async calls that another executor polls, outside any tokio runtime.
 
 use leasehold::memory::Store;
-use leasehold::{Client, Error, ErrorKind, Slot};
+use leasehold::{Client, Error, ErrorKind, QuorumClient, Slot};
 use leasehold_testkit::Server;
 use leasehold_tests::{acquire_free, client};
 use pollster::block_on;
@@ -35,6 +35,7 @@ async fn an_acquisition_fails_as_invalid_but_reentry_works() -> Result<(), Error
     let url = server.url();
     let outside = move || {
         assert_refused(Client::connect(&url));
+        assert_refused(QuorumClient::connect([&url; 3]));
         assert_refused(lock.acquire());
         assert_refused(lock.no_wait().acquire());
         assert_refused(lock.run_spawned(async |_| ()));
@@ -64,5 +65,25 @@ fn the_in_memory_store_refuses_only_calls_that_need_a_timer() -> Result<(), Erro
     assert_limited_calls_are_refused(&client)?;
     store.disconnect_all();
     assert_refused(lock.acquire());
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_guards_requests_fail_as_invalid_and_its_lock_is_released() -> Result<(), Error> {
+    let server = Server::start().await;
+    let lock = client(&server).await.lock("a")?;
+    let guard = acquire_free(&lock).await;
+    let outside = move || {
+        assert_refused(guard.confirm());
+        assert_refused(guard.extend_to(SOON));
+        assert_refused(guard.release());
+    };
+    std::thread::spawn(outside).join().unwrap();
+
+    let guard = acquire_free(&lock).await;
+    let done = std::thread::spawn(|| block_on(guard.run(async |_| 7))).join().unwrap()?;
+    assert_eq!(done.output, 7);
+    assert_eq!(done.release.unwrap_err().kind(), ErrorKind::Invalid);
+    drop(acquire_free(&lock).await);
     Ok(())
 }

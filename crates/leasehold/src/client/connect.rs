@@ -150,6 +150,7 @@ impl ClientBuilder<QuorumClient> {
     /// in the background.
     #[doc = behaves_like!("QuorumClient::connect")]
     pub async fn connect(self) -> Result<QuorumClient, Error> {
+        ensure_runtime()?;
         self.connect_in(Environment::around(start_background()?)).await
     }
 

@@ -64,7 +64,8 @@ async fn while_held<T, F: Future<Output = HoldResult<T>>>(
 ) -> Result<T, Error> {
     let started = context.now();
     let attempt = |_| async {
-        if let Err(error) = loss::ensure_held(context, record) {
+        let checked = loss::ensure_held(context, record).and_then(|()| context.ensure_can_send(&record.keys));
+        if let Err(error) = checked {
             return Ok(Err(error));
         }
         Ok(request().await?.map_err(|reason| {

@@ -27,6 +27,8 @@ pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcom
         // There is no reason if another task has released the hold or handed it off.
         return Ok(record.lost_reason().map_or(Outcome::Unknown, Outcome::Lost));
     };
+    // If this fails, dropping `guard` passes the release to the cleanup task.
+    context.ensure_can_send(&record.keys)?;
     // Set before the first await, because the future may be dropped after the request has left.
     guard.progress = Progress::Sent;
     let job = &ReleaseJob::for_hold(record, HoldEnding::Reported);

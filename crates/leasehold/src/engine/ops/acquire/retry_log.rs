@@ -17,7 +17,7 @@ pub(super) fn log_failed_request(acquisition: &Acquisition<'_>, error: &BackendE
     } else if context.outage.is_ongoing() {
         None
     } else {
-        // The limit has suppressed the warning about a second outage, so the log still ends with the recovery.
+        // The log reports no outage, but this call is still failing. Log any warning that the rate limit has delayed.
         context.outage_retries.lock().take_due(context.now())
     };
     if let Some(calls) = calls {
