@@ -2709,3 +2709,6 @@ fn fencing_Issuer_connect_url(url: &str) -> impl std::future::Future<Output = st
 fn fencing_RedisFence_connect_url(url: &str, scope: impl std::convert::Into<std::sync::Arc<str>>) -> impl std::future::Future<Output = std::result::Result<leasehold_fencing::RedisFence, fred::error::Error>> { <leasehold_fencing::RedisFence>::connect_url(url, scope) }
 fn fencing_RedisFence_connect_url_is_Send(url: &str, scope: impl std::convert::Into<std::sync::Arc<str>> + Send) -> impl std::future::Future<Output = std::result::Result<leasehold_fencing::RedisFence, fred::error::Error>> + Send { <leasehold_fencing::RedisFence>::connect_url(url, scope) }
 }
+pub mod v0_13_0 {
+pub const FEATURES: &[&str] = &["leasehold-fencing/default", "leasehold-fencing/http", "leasehold-fencing/issue", "leasehold-fencing/mysql", "leasehold-fencing/object-store", "leasehold-fencing/postgres", "leasehold-fencing/redis", "leasehold-fencing/serde", "leasehold-fencing/sqlite", "leasehold-fencing/tls", "leasehold-fencing/tls-aws-lc", "leasehold-fencing/tls-ring", "leasehold-fencing/tracing", "leasehold/blocking", "leasehold/default", "leasehold/memory", "leasehold/metrics", "leasehold/schedule", "leasehold/serde", "leasehold/tls", "leasehold/tls-aws-lc", "leasehold/tls-ring", "leasehold/unix-sockets"];
+}
