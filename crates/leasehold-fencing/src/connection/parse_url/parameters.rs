@@ -6,8 +6,9 @@ use url::{Url, form_urlencoded};
 pub(super) const SENTINEL_FORM: &str =
     "write redis[s]-sentinel://[user:password@]host:port,host:port[/database]?sentinelServiceName=NAME";
 
-pub(super) const NO_DATABASE_IN_CLUSTER: &str = "fred uses only database 0 of a cluster; remove the database, \
-    or on Valkey use `Client::redis_fence` of leasehold";
+pub(super) const NO_DATABASE_IN_CLUSTER: &str = "fred uses only database 0 of a cluster; remove the database \
+    only from the URL of this call, because a lock client without it would move its locks to database 0. To use another \
+    database on Valkey, call `Client::redis_fence` of leasehold";
 
 const NO_LOGIN: &str =
     "a parameter cannot set the login; write user:password@ before the host, which is localhost for a socket";
@@ -91,7 +92,8 @@ fn database_advice(server: &ServerConfig) -> String {
         "in the path, as in redis://host/1"
     };
     format!(
-        "if this URL worked with an earlier version, remove the parameter to keep your marks and counters. \
-         Otherwise, put the database {remedy}"
+        "if this URL worked with an earlier version, keep your marks and counters by removing the parameter \
+         only from the URL of this call, because a lock client without it would move its locks to database 0. For a new \
+         deployment, put the database {remedy}"
     )
 }

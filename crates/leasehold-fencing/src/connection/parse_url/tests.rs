@@ -175,9 +175,15 @@ fn a_url_that_contradicts_itself_is_refused_by_both() {
 }
 
 #[test]
-fn a_refused_database_parameter_says_how_to_keep_existing_data() {
-    for url in ["redis://h?database=2", "redis+unix:///s?database=2"] {
-        assert_refused(url, "remove the parameter to keep");
+fn a_refused_database_is_to_be_removed_only_from_the_url_of_the_call() {
+    for url in [
+        "redis://h?database=2",
+        "redis+unix:///s?database=2",
+        "redis-sentinel://h?sentinelServiceName=m&database=2",
+        "redis-cluster://h?database=2",
+        "redis-cluster://h/2",
+    ] {
+        assert_refused(url, "only from the URL of this call");
     }
 }
 
