@@ -52,7 +52,12 @@ pub enum FenceError<E = Infallible> {
     },
     /// The store has lost a claim that it had confirmed, for example in a crash or failover: its mark is
     /// missing or lower. Discard everything read under the claim, then claim and read again.
-    #[error("the store lost the claim of token {ours}; claim again and repeat any reads")]
+    ///
+    /// A `SqlFence` also returns this if it is used with several databases or schemas. Create one fence for each.
+    #[error(
+        "the store lost the claim of token {ours}; claim again and repeat any reads. If one SQL fence serves several \
+         databases or schemas, create one for each instead"
+    )]
     NoClaim {
         /// The token whose claim was lost.
         ours: Token,

@@ -10,11 +10,15 @@ use crate::error::FenceError;
 use crate::token::Token;
 use crate::verdict::{Mark, Verdict};
 
-/// Tracks the newest token of each resource in memory, and rejects older tokens.
+/// Protects data in this process's memory, by tracking the newest token of each resource and rejecting older ones.
+///
+/// **A gate cannot stop a write to another store that outlives its [`Passage`].** A statement that has been sent, or a
+/// call of `spawn_blocking`, continues when its future is dropped, as after a timeout. It can then overwrite the next
+/// holder's write. Fence such a write in its store, for example with `SqlFence`. If the store cannot check tokens, enter
+/// the gate and write in a spawned task, and limit only the wait for that task.
 ///
 /// Use [`admit`](Gate::admit) to filter messages. Use [`enter`](Gate::enter) for work that takes time: it
-/// makes a newer holder wait until the work of older holders has finished, so a slow request cannot write
-/// after the newer holder has read.
+/// makes a newer holder wait until the passages of older holders have been dropped.
 ///
 /// A gate does not detect repeated work: it admits a redelivered message of the newest holder, and one that a new
 /// holder sends again. It also rejects a message that was sent under a valid hold, if a newer holder's overtakes it.
@@ -236,7 +240,7 @@ impl fmt::Debug for Gate {
     }
 }
 
-/// A guard returned by [`Gate::enter`]. Newer holders wait until it is dropped.
+/// A guard returned by [`Gate::enter`]. Newer holders wait until it is dropped, so keep it until the write has ended.
 ///
 /// # Examples
 ///

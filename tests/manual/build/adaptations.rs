@@ -1,7 +1,7 @@
 //! What the tests change in each program of the manual.
 //!
-//! They may replace addresses, the schedule, single durations, and the body of the placeholder for the user's work. The
-//! functions that the replacements call are in `programs/main.rs`.
+//! They may replace addresses, the schedule, single durations, and the body of the placeholder for the user's work. They
+//! may also add timeout layers. The functions that the replacements call are in `programs/main.rs`.
 
 /// A text of the page, and what replaces it. In the latter, `$` stands for the original text.
 type Replacement = (&'static str, &'static str);
@@ -25,6 +25,11 @@ const CLOSE: Replacement =
     ("close_within(Duration::from_secs(10))", "close_within(Duration::from_secs(600))");
 const REPORT: &str = "crate::work(&attempt.slot()).await?; $";
 const SHIP: Replacement = (r#"println!("shipping order"#, r#"crate::work(&format!("order {id}")).await?; $"#);
+const TIMEOUT_LAYERS: Replacement = (
+    r#".layer(FenceLayer::new("lock:orders"))"#,
+    r#".layer(axum::middleware::from_fn_with_state("inside", crate::time_out))
+       $.layer(axum::middleware::from_fn_with_state("outside", crate::time_out))"#,
+);
 
 /// The programs of one page are listed in the order in which they appear there.
 pub(crate) const ADAPTATIONS: &[Adaptation] = &[
@@ -76,6 +81,24 @@ pub(crate) const ADAPTATIONS: &[Adaptation] = &[
             REDIS,
             (r#"Schedule::new("0 0 2 * * *", "Europe/Berlin")?"#, SCHEDULE.1),
             (r#"println!("writing the report"#, REPORT),
+        ],
+    },
+    Adaptation {
+        name: "FencedService",
+        source: "docs/reference/stores.md",
+        replacements: &[POSTGRES, HTTP, TIMEOUT_LAYERS],
+    },
+    Adaptation {
+        name: "GatedService",
+        source: "docs/reference/stores.md",
+        replacements: &[
+            HTTP,
+            TIMEOUT_LAYERS,
+            (
+                "Duration::from_secs(10)",
+                r#"Duration::from_secs(crate::setting("WAIT_SECONDS").parse().unwrap())"#,
+            ),
+            ("tokio::fs::write(", "crate::write_slowly("),
         ],
     },
     Adaptation {

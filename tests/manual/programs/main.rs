@@ -7,6 +7,10 @@ use std::io::{self, Read as _, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use axum::extract::{Request, State};
+use axum::http::StatusCode;
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Response};
 use leasehold::Schedule;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -33,6 +37,30 @@ fn schedule(_: &Schedule) -> Schedule {
 
 fn retry_delay() -> Duration {
     Duration::from_secs(setting("RETRY_SECONDS").parse().unwrap())
+}
+
+/// A timeout layer for the requests whose header `Timeout` names its `side`. It expires when the test says so.
+async fn time_out(State(side): State<&'static str>, request: Request, next: Next) -> Response {
+    if request.headers().get("timeout").is_none_or(|value| value != side) {
+        return next.run(request).await;
+    }
+    let mut expiry = TcpStream::connect(setting("TIMEOUT_ADDRESS")).await.unwrap();
+    tokio::select! {
+        response = next.run(request) => response,
+        _closed = expiry.read_u8() => StatusCode::REQUEST_TIMEOUT.into_response(),
+    }
+}
+
+/// Like `tokio::fs::write`, it continues if its future is dropped. The test decides when the content `slow` is written.
+async fn write_slowly(path: String, content: String) -> io::Result<()> {
+    let write = async move {
+        if content == "slow" {
+            work(&path).await?;
+        }
+        std::fs::write(path, &content)?;
+        std::fs::write(format!("written-{content}"), "")
+    };
+    tokio::spawn(write).await?
 }
 
 /// Reports to the test that the user's work has started, and follows its instructions. `tests/work.rs` is the other side.

@@ -51,9 +51,15 @@ impl Instance {
 
     /// Sends a request such as `GET /path`, once the server listens. Dropping the future disconnects.
     pub(crate) async fn status_of(&self, request: &str) -> u16 {
+        self.send(request, "", "").await
+    }
+
+    /// Like [`Self::status_of`], with a body and with headers, each of which ends its line.
+    pub(crate) async fn send(&self, request: &str, headers: &str, body: &str) -> u16 {
         eventually("the server listens", TIMEOUT, async || self.is_listening().await).await;
         let mut connection = TcpStream::connect(&self.address).await.unwrap();
-        connection.write_all(format!("{request} HTTP/1.0\r\n\r\n").as_bytes()).await.unwrap();
+        let request = format!("{request} HTTP/1.0\r\n{headers}Content-Length: {}\r\n\r\n{body}", body.len());
+        connection.write_all(request.as_bytes()).await.unwrap();
         let mut reply = String::new();
         in_time("the web server replies", connection.read_to_string(&mut reply)).await.unwrap();
         reply.split(' ').nth(1).expect("the server has sent no reply").parse().unwrap()

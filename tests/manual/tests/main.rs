@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests fail by panicking")]
 
 mod databases;
+mod fenced_services;
 mod instance;
 mod schedulers;
 mod setup;

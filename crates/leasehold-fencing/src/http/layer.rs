@@ -41,15 +41,13 @@ use crate::token::Token;
 /// # use leasehold_fencing::*;
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// use std::sync::Arc;
-///
 /// use axum::{Extension, Router, body::Body, http::Request, routing::post};
-/// use leasehold_fencing::{Gate, Token, http::FenceLayer};
+/// use leasehold_fencing::{Token, http::FenceLayer};
 /// use tower::ServiceExt;
 ///
 /// let app = Router::new()
 ///     .route("/sell", post(async |Extension(token): Extension<Token>| token.to_string()))
-///     .layer(FenceLayer::new("orders").gate(Arc::new(Gate::new())));
+///     .layer(FenceLayer::new("orders"));
 ///
 /// let without_token = Request::post("/sell").body(Body::empty())?;
 /// assert_eq!(app.oneshot(without_token).await?.status(), 428);
@@ -58,16 +56,9 @@ use crate::token::Token;
 ///
 /// # Stale holders
 ///
-/// With a [`Gate`], the next request of a stale holder is rejected. If one of its requests is already
-/// running, the newer holder's request waits for that response, so a slow handler cannot write after the
-/// newer holder has read. Put a timeout such as tower's `TimeoutLayer` inside this layer, or a hung
-/// handler blocks the newer holder. Work that a handler leaves running after its response is not fenced,
-/// and neither is a write that it had already sent when the timeout cancelled it.
-///
-/// A gate only knows the tokens that this process has seen. After a restart it accepts a stale holder until the valid one
-/// sends its next request, and neither gets an error. If the service has several instances or its data outlives it,
-/// keep the marks with the data instead: use the layer without a gate, claim in the handler with
-/// `SqlFence` or another store, and convert errors with [`problem`](super::problem()).
+/// The layer alone does not reject a stale token. Pass the token to the fence of the store that has the data, such as
+/// `SqlFence::begin`, and convert its errors with [`problem`](super::problem()). If the data is in this process's memory,
+/// use a [gate](Self::gate) instead.
 #[doc(alias = "middleware")]
 #[derive(Clone)]
 pub struct FenceLayer {
@@ -84,7 +75,17 @@ impl FenceLayer {
         Self { scope: Scope::new(scope), gate: None, allow_anonymous_reads: false }
     }
 
-    /// Checks each token with [`Gate::enter`], and keeps the passage open until the handler has responded.
+    /// Protects data in this process's memory, by checking each token with [`Gate::enter`].
+    ///
+    /// **It cannot stop a write to another store that outlives the handler.** The passage closes when the handler returns
+    /// or is dropped. If the caller hangs up, if a timeout on either side of this layer expires, or if the response is
+    /// streamed, a write that is still running can overwrite the next holder's. [`Gate`] describes the remedies.
+    ///
+    /// A stale holder's next request is rejected. If one of its handlers is still running, the newer holder's request waits
+    /// for it, without a limit.
+    ///
+    /// A gate only knows the tokens that this process has seen. After a restart, or on another instance, it accepts a stale
+    /// holder until the valid one sends a request, and neither gets an error.
     #[must_use]
     pub fn gate(mut self, gate: Arc<Gate>) -> Self {
         self.gate = Some(gate);

@@ -25,9 +25,11 @@ const MAX_NAME_BYTES: usize = 1024;
 
 /// A fence for data in a SQL database. It opens a [`FencedTx`] only for the newest token of a resource.
 ///
-/// Create one fence per process and kind of data, and share it by cloning. Clones share a cache of
-/// confirmed claims, which is how a lost claim is detected. The fence needs the table created by
-/// [`migrate`](Self::migrate).
+/// Create one fence for each database or schema, and share it by cloning. Clones share a cache of confirmed claims, which
+/// is how a lost claim is detected, so a second database would get a false [`NoClaim`](FenceError::NoClaim). The fence
+/// needs the table created by [`migrate`](Self::migrate).
+///
+/// Take the lock first, and then open the transaction. Otherwise the lock's waiters can use up the pool's connections.
 ///
 /// # Examples
 ///
@@ -304,7 +306,8 @@ impl<DB: Dialect> SqlFence<DB> {
     ///
     /// # Errors
     ///
-    /// See [`begin`](Self::begin) and [`begin_all`](Self::begin_all). Drop the transaction after any error.
+    /// See [`begin`](Self::begin) and [`begin_all`](Self::begin_all). Drop the transaction after
+    /// [any error or timeout](FencedTx#errors-that-end-the-transaction).
     ///
     /// A check that has to claim fails with SQLSTATE `LH004` if the transaction's snapshot could miss the previous
     /// holder's last commit: in PostgreSQL at REPEATABLE READ and above, and in MySQL and MariaDB after another

@@ -251,11 +251,13 @@ impl<DB: Dialect> fmt::Debug for SqlClaim<DB> {
 ///   `innodb_rollback_on_timeout`.
 /// - SQLite: an I/O error, a full disk, and `OR ROLLBACK`.
 ///
-/// A statement that commits implicitly, such as `CREATE TABLE` in MySQL, also ends the transaction.
+/// A statement that commits implicitly, such as `CREATE TABLE` in MySQL, also ends the transaction. So can a timeout: if
+/// a savepoint's `tx.begin()` is cancelled, sqlx rolls back the whole transaction.
 ///
 /// **Later statements are not fenced**, and some servers commit them immediately. [`commit`](Self::commit)
-/// reports this, but cannot undo them. Drop the transaction after an error unless you know that it is
-/// still open. PostgreSQL rejects all statements after an error.
+/// reports this, but cannot undo them. After [`check`](crate::SqlFence::check), sqlx's own `commit` can even succeed.
+/// Drop the transaction after an error or a timeout, unless you know that it is still open. PostgreSQL rejects all
+/// statements after an error.
 ///
 /// On MySQL and MariaDB, `commit` detects an ended transaction with a savepoint that is sent with `BEGIN` and `COMMIT`.
 /// This costs the pool one round trip when the connection is returned.

@@ -45,6 +45,9 @@ use crate::token::Token;
 /// do succeed if the same token has claimed the row again since. If tasks share a hold, drop the
 /// [`RowClaim`] when its transaction rolls back.
 ///
+/// Drop a transaction after a timeout, as after an error. On MySQL and MariaDB, a cancelled `pool.begin()` can also leave
+/// a pooled connection in a transaction, so that a later statement on that connection succeeds but is not committed.
+///
 /// On MySQL and MariaDB with `MySqlConnectOptions::found_rows(false)`, an update that changes nothing also
 /// fails with `NoClaim`.
 ///

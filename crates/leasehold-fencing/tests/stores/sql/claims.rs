@@ -56,6 +56,17 @@ async fn detects_a_lost_claim() {
     fence.begin(&pool, &ours).await.unwrap().commit().await.unwrap();
 }
 
+#[tokio::test]
+async fn a_fence_on_two_databases_names_that_cause() {
+    let Some((first, _first_database)) = databases::sqlite().await else { return };
+    let Some((second, _second_database)) = databases::sqlite().await else { return };
+    let fence = SqliteFence::new("orders");
+    let ours = token("orders/1", 7, 1);
+    fence.claim(&first, &ours).await.unwrap();
+    let error = fence.begin(&second, &ours).await.unwrap_err().to_string();
+    assert!(error.contains("several databases or schemas"), "{error}");
+}
+
 /// The first task notices the loss and claims again, which restores the mark. The second task's reads are
 /// still invalid.
 #[tokio::test]
