@@ -1,4 +1,4 @@
-//! In-memory marks for queue consumers and single-process services.
+//! In-memory marks, for data that only this process writes.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -12,13 +12,13 @@ use crate::verdict::{Mark, Verdict};
 
 /// Protects data in this process's memory, by tracking the newest token of each resource and rejecting older ones.
 ///
-/// **A gate cannot stop a write to another store that outlives its [`Passage`].** A statement that has been sent, or a
+/// **A gate cannot stop a write that outlives its [`Passage`].** A statement that has been sent to another store, or a
 /// call of `spawn_blocking`, continues when its future is dropped, as after a timeout. It can then overwrite the next
 /// holder's write. Fence such a write in its store, for example with `SqlFence`. If the store cannot check tokens, enter
-/// the gate and write in a spawned task, and limit only the wait for that task.
+/// the gate and write in a spawned task, and put a timeout only around the wait for that task.
 ///
-/// Use [`admit`](Gate::admit) to filter messages. Use [`enter`](Gate::enter) for work that takes time: it
-/// makes a newer holder wait until the passages of older holders have been dropped.
+/// Use [`admit`](Gate::admit) to filter messages if each one's write ends before the next is admitted. Otherwise, use
+/// [`enter`](Gate::enter), which makes a newer holder wait until the passages of older holders have been dropped.
 ///
 /// A gate does not detect repeated work: it admits a redelivered message of the newest holder, and one that a new
 /// holder sends again. It also rejects a message that was sent under a valid hold, if a newer holder's overtakes it.
@@ -152,7 +152,7 @@ impl Gate {
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// let gate = Gate::new();
     /// let passage = gate.enter(&Token::new("stock", 7, [1; 16])?).await?;
-    /// // Read and write the resource here.
+    /// // Read and write the data in memory here.
     /// drop(passage);
     /// # Ok(()) }
     /// ```

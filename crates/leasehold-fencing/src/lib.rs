@@ -11,7 +11,7 @@
 //! | SQLite, using sqlx | `SqliteFence`, `SqliteRowFence` | `sqlite` |
 //! | Redis and Valkey | `RedisFence`, using fred. For redis-rs, see [`lua::CLAIM`]. | `redis` |
 //! | S3 and other object stores | `ObjectFence`, using conditional puts | `object-store` |
-//! | An HTTP service | The tower layer `http::FenceLayer`, and `http::AttachLayer` for its clients | `http` |
+//! | An HTTP service | The service's own store. The tower layers `http::AttachLayer` and `http::FenceLayer` carry the token to it. | `http` |
 //! | The memory of one process | [`Gate`], [`Memory`] | |
 //!
 //! # Why fence a write

@@ -9,7 +9,7 @@ use fred::error::{Error, ErrorKind};
 use fred::types::config::Config;
 use url::Url;
 
-use self::parameters::{NO_DATABASE_IN_CLUSTER, SENTINEL_FORM};
+use self::parameters::{SENTINEL_FORM, database_advice};
 
 const USUAL_FORM: &str = "write redis[s]://[user:password@]host:port[/database], \
                           redis[s]-cluster://host:port,host:port or redis+unix:///path";
@@ -31,7 +31,10 @@ pub(crate) fn parse_url(url: &str) -> Result<Config, Error> {
     hosts::complete(&mut config.server, &further_hosts).map_err(invalid)?;
     // fred ignores the path of a cluster's URL, whereas the lock client selects that database on Valkey.
     if config.server.is_clustered() && !url.path().trim_matches(['/', '0']).is_empty() {
-        return Err(invalid(NO_DATABASE_IN_CLUSTER));
+        return Err(invalid(&format!(
+            "the path cannot select a cluster's database; {}",
+            database_advice(&config.server)
+        )));
     }
     parameters::check(&url, &config).map_err(|cause| invalid(&cause))?;
     Ok(config)

@@ -18,7 +18,7 @@ use crate::gate::Gate;
 use crate::scope::Scope;
 use crate::token::Token;
 
-/// A tower layer that rejects requests without a valid token.
+/// A tower layer that passes a request's token to its handler, and rejects requests without a token in its scope.
 ///
 /// | Token | Response |
 /// |---|---|
@@ -77,9 +77,9 @@ impl FenceLayer {
 
     /// Protects data in this process's memory, by checking each token with [`Gate::enter`].
     ///
-    /// **It cannot stop a write to another store that outlives the handler.** The passage closes when the handler returns
-    /// or is dropped. If the caller hangs up, if a timeout on either side of this layer expires, or if the response is
-    /// streamed, a write that is still running can overwrite the next holder's. [`Gate`] describes the remedies.
+    /// **It cannot stop a write that outlives the handler, such as one to another store.** The passage closes when the
+    /// handler returns or is dropped. If the caller hangs up, if a timeout on either side of this layer expires, or if the
+    /// response is streamed, a write that is still running can overwrite the next holder's. [`Gate`] describes the remedies.
     ///
     /// A stale holder's next request is rejected. If one of its handlers is still running, the newer holder's request waits
     /// for it, without a limit.
@@ -95,7 +95,7 @@ impl FenceLayer {
     /// Allows GET, HEAD, OPTIONS and TRACE requests without a token, for clients that only read. By
     /// default, every request needs a token.
     ///
-    /// A holder should still send its token with reads, because that claims the resource before the read.
+    /// A holder should still send its token with reads, so that the handler or the gate can claim the resource.
     ///
     /// # Examples
     ///

@@ -6,9 +6,9 @@ use url::{Url, form_urlencoded};
 pub(super) const SENTINEL_FORM: &str =
     "write redis[s]-sentinel://[user:password@]host:port,host:port[/database]?sentinelServiceName=NAME";
 
-pub(super) const NO_DATABASE_IN_CLUSTER: &str = "fred uses only database 0 of a cluster; remove the database \
-    only from the URL of this call, because a lock client without it would move its locks to database 0. To use another \
-    database on Valkey, call `Client::redis_fence` of leasehold";
+/// Earlier versions ignored the database, so their users' data is in database 0. Their lock clients did not ignore it.
+const KEEP_DATA: &str = "if an earlier version of `connect_url` accepted this URL, keep your marks and counters by \
+    removing the database only from the URL of this call; a lock client needs it, or its locks would move to database 0";
 
 const NO_LOGIN: &str =
     "a parameter cannot set the login; write user:password@ before the host, which is localhost for a socket";
@@ -82,18 +82,14 @@ fn check_selection(name: &str, value: &str, config: &Config) -> Result<(), Strin
     }
 }
 
-fn database_advice(server: &ServerConfig) -> String {
-    if server.is_clustered() {
-        return NO_DATABASE_IN_CLUSTER.to_owned();
-    }
-    let remedy = if server.is_unix_socket() {
-        "in a `Config` for `connect`"
+/// Returns the remedy for a database that fred would ignore.
+pub(super) fn database_advice(server: &ServerConfig) -> String {
+    let remedy = if server.is_clustered() {
+        "use `Client::redis_fence` of leasehold on Valkey, because fred uses only database 0 of a cluster"
+    } else if server.is_unix_socket() {
+        "put the database in a `Config` for `connect`"
     } else {
-        "in the path, as in redis://host/1"
+        "put the database in the path, as in redis://host/1"
     };
-    format!(
-        "if this URL worked with an earlier version, keep your marks and counters by removing the parameter \
-         only from the URL of this call, because a lock client without it would move its locks to database 0. For a new \
-         deployment, put the database {remedy}"
-    )
+    format!("{KEEP_DATA}. Otherwise, {remedy}")
 }
