@@ -37,7 +37,8 @@ pub(crate) enum Push {
     /// This client may have changed the lock itself, which `Changed` does not always report. For an exclusive
     /// lock, it is sent only to a client that has watched a lock.
     Written(Keys),
-    /// Notifications may have been lost, because a connection was reopened or the push buffer overflowed.
+    /// Notifications may have been lost, because a connection was reopened, the push buffer overflowed, or a server of a
+    /// quorum has stopped replying.
     Missed,
     /// The same, but only for some locks.
     MissedFor(Locks),

@@ -101,7 +101,7 @@ fn handle(context: &Context, push: Push) {
         }
         // Another client or the server has changed these keys.
         Push::Changed(locks) => invalidate(context, &locks),
-        // Messages may have been lost, because a connection was reopened or the push buffer overflowed.
+        // Messages may have been lost, for example because a connection was reopened.
         Push::Missed => recover(context, |_| true),
         Push::MissedFor(locks) => recover(context, |keys| locks.contains(keys)),
         // The new primary may lack any of these holds and waiters, so untracked holds are renewed too.

@@ -10,7 +10,9 @@ use super::plan::{Plan, Severity};
 use super::surge;
 use super::workload::NAMES;
 use crate::simulation::history::History;
-use crate::simulation::world::{Deployment, Failover, Host, Layout, Process, PushFault, RequestFault, World};
+use crate::simulation::world::{
+    Deployment, Failover, Host, Layout, OldConnections, Process, PushFault, RequestFault, World,
+};
 
 #[derive(Debug, Clone, Copy)]
 enum ServerFault {
@@ -154,10 +156,22 @@ impl Injector<'_> {
         }
     }
 
-    async fn partition(&self, host: Host, from: Option<Host>, duration: Duration) {
-        self.world.network().partitions.push((host, from));
-        sleep(duration).await;
-        self.world.network().partitions.retain(|partition| *partition != (host, from));
+    /// Delays or drops the packets between two hosts.
+    async fn partition(&mut self, host: Host, from: Option<Host>, duration: Duration) {
+        let partition = (host, from);
+        let loss =
+            self.rng.choice([None, Some(OldConnections::Resume), Some(OldConnections::StayDead)]).flatten();
+        if let Some(old) = loss {
+            self.history
+                .note(Event::Note { text: format!("the partition drops packets; old connections: {old:?}") });
+            self.world.network().drop_packets(partition, old);
+            sleep(duration).await;
+            self.world.network().stop_dropping(partition);
+        } else {
+            self.world.network().partitions.push(partition);
+            sleep(duration).await;
+            self.world.network().partitions.retain(|other| *other != partition);
+        }
     }
 
     async fn spoil_messages(&mut self, process: &Process, duration: Duration) {

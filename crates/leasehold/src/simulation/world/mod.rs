@@ -22,7 +22,7 @@ use parking_lot::{Mutex, MutexGuard};
 pub(super) use self::deployment::{Deployment, Failover, Layout};
 pub(super) use self::executions::Executions;
 pub(super) use self::interception::{PushFault, RequestFault};
-pub(super) use self::network::{Host, Network};
+pub(super) use self::network::{Host, Network, OldConnections};
 pub(super) use self::occupancy::{Sample, Samples};
 pub(super) use self::process::Process;
 use self::scheduler::Scheduler;

@@ -20,12 +20,14 @@ use futures_util::future::{BoxFuture, join_all};
 use leasehold_model::{ClientId, Reply};
 use parking_lot::Mutex;
 use tokio::sync::{broadcast, mpsc, oneshot};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::network::{Host, Inbound, Network};
 use super::tap::{Fault, Tap};
-use crate::backend::transport::{Client, Command, Dialer, Purpose, Request, Transport, TransportTask};
+use crate::backend::transport::{
+    Answer, Client, Command, Dialer, Purpose, Request, Transport, TransportTask,
+};
 use crate::base::Executor;
 
 type Responder = oneshot::Sender<Result<Value, Error>>;
@@ -75,6 +77,14 @@ impl Dialer for SimulatedDialer {
         limit: Duration,
     ) -> Request<'a, (Client, TransportTask)> {
         Box::pin(within(Some(limit), self.connect(config.server.hosts().remove(0))))
+    }
+
+    fn probe<'a>(&'a self, server: &'a Server, limit: Duration) -> BoxFuture<'a, Option<Answer>> {
+        let answer = self.network.lock().probe(self.host, &format!("{}:{}", server.host, server.port));
+        let answer = answer.filter(|(_, delay)| *delay <= limit);
+        Box::pin(
+            sleep(answer.map_or(limit, |(_, delay)| delay)).map(move |()| answer.map(|(answer, _)| answer)),
+        )
     }
 
     fn closes_at_client_id<'a>(&'a self, _: &'a Config) -> BoxFuture<'a, bool> {

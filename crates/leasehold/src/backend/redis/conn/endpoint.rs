@@ -151,6 +151,11 @@ impl Endpoint {
         &self.address
     }
 
+    /// Returns the host and port, or `None` for a Unix socket.
+    pub(crate) fn tcp_server(&self) -> Option<&Server> {
+        if let ServerConfig::Centralized { server } = &self.config.server { Some(server) } else { None }
+    }
+
     pub(crate) fn database(&self) -> u8 {
         self.config.database.unwrap_or(0)
     }

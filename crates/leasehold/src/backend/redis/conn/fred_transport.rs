@@ -16,13 +16,13 @@ use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
 use fred::interfaces::{ClientLike, EventInterface, PubsubInterface, TrackingInterface};
 use fred::types::client::Invalidation;
-use fred::types::config::{Config, ConnectionConfig, Options, PerformanceConfig, TcpConfig};
+use fred::types::config::{Config, ConnectionConfig, Options, PerformanceConfig, Server, TcpConfig};
 use fred::types::{Builder, ClusterHash, CustomCommand, Message, RespVersion, Value};
 use futures_util::future::BoxFuture;
 use tokio::sync::broadcast::Receiver;
 use tokio::time::timeout;
 
-use super::transport::{self, Command, Dialer, Purpose, Request, Transport, TransportTask};
+use super::transport::{self, Answer, Command, Dialer, Purpose, Request, Transport, TransportTask};
 use super::{addresses, hang_up};
 use crate::backend::redis::codec::error::is_reply;
 
@@ -51,6 +51,10 @@ impl Dialer for FredDialer {
                 Some(result) = Box::pin(elsewhere) => result,
             }
         })
+    }
+
+    fn probe<'a>(&'a self, server: &'a Server, limit: Duration) -> BoxFuture<'a, Option<Answer>> {
+        Box::pin(addresses::probe(server, limit))
     }
 
     fn closes_at_client_id<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, bool> {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use fred::bytes::Bytes;
 use fred::error::Error;
 use fred::types::client::Invalidation;
-use fred::types::config::Config;
+use fred::types::config::{Config, Server};
 use fred::types::{Message, Value};
 use futures_util::future::BoxFuture;
 use tokio::sync::broadcast::Receiver;
@@ -20,6 +20,13 @@ pub(crate) enum Purpose {
     Push,
     /// Asks a cluster node or a Sentinel where the primaries are.
     Discovery,
+}
+
+/// How a host has answered a plain TCP connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Answer {
+    Accepted,
+    Refused,
 }
 
 /// A command and its arguments.
@@ -42,6 +49,10 @@ pub(crate) trait Dialer: Send + Sync {
         purpose: Purpose,
         limit: Duration,
     ) -> Request<'a, (Client, TransportTask)>;
+
+    /// Opens a TCP connection and closes it without sending anything. Returns `None` if the host has not answered within
+    /// `limit`, which excludes the lookup of its name.
+    fn probe<'a>(&'a self, server: &'a Server, limit: Duration) -> BoxFuture<'a, Option<Answer>>;
 
     /// Returns `true` if the server works but closes every connection at `CLIENT ID`, as twemproxy does.
     fn closes_at_client_id<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, bool>;

@@ -27,6 +27,7 @@ mod inspect;
 mod observe;
 mod push_checks;
 mod push_state;
+mod reachability;
 mod scan;
 mod shard_channels;
 mod shard_subscriber;

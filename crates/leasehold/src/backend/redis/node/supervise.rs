@@ -10,6 +10,7 @@
 //!   20 s if its handshake was slow. A fence for which a call is waiting follows at once.
 //! - At most three attempts run in parallel. The next starts after 2 to 3 s if a connection has stalled, and otherwise
 //!   after 6 to 9 s. After a refused attempt, which suggests a restart, it starts after 10 to 15 s.
+//! - If the host has stopped answering altogether, one more attempt starts as soon as it [answers again](reachability).
 //!
 //! The same task keeps a connection for fenced commands open. [`Role::Fence`] lists the differences.
 
@@ -26,11 +27,12 @@ use tokio_util::sync::DropGuard;
 use tracing::{debug, warn};
 
 use super::fence_calls::FenceCalls;
-use super::hazards;
 use super::state::NodeState;
+use super::{hazards, reachability};
 use crate::backend::api::{BackendErrorKind, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_reply};
 use crate::backend::redis::conn::redial::{Redial, SHORT_LIFE};
+use crate::backend::redis::conn::transport::Answer;
 use crate::backend::redis::conn::{Connection, Link, Links, Purpose, Session, connection, hang_up};
 use crate::base::metrics;
 use crate::lease::RunId;
@@ -42,7 +44,7 @@ const HEAD_START: Duration = Duration::from_millis(50);
 /// replacement stalls in turn. The oldest are kept, because a slow server replies to them first.
 const MAX_DRAINING: usize = 2;
 
-/// The most connection attempts that run in parallel.
+/// The most connection attempts that run in parallel, apart from the one that starts when a silent host answers again.
 const MAX_ATTEMPTS: usize = 3;
 
 /// The number of short-lived connections in a row that are replaced without backoff, unless the server has said why
@@ -309,6 +311,9 @@ impl Supervisor<'_> {
         let mut attempts = FuturesUnordered::from_iter([attempt(!links.was_connected())]);
         let mut next_attempt = Instant::now() + redial.head_start(head_start);
         let mut reported_refusal = false;
+        let probes_host = self.serves_locks() && self.link == Link::Background && links.was_connected();
+        // Fused, so that it completes at most once in each series.
+        let mut host_returned = Box::pin(reachability::answer_after_silence(state)).fuse();
         loop {
             let (error, started) = tokio::select! {
                 biased;
@@ -316,6 +321,15 @@ impl Supervisor<'_> {
                     (Ok(established), _) => return established,
                     (Err(error), started) => (error, started),
                 },
+                Some(answer) = &mut host_returned, if probes_host => {
+                    if answer == Answer::Refused {
+                        // The host is back before its server. Attempts that still hang would delay the retries.
+                        attempts.clear();
+                    }
+                    attempts.push(attempt(false));
+                    next_attempt = Instant::now() + redial.head_start(head_start);
+                    continue;
+                }
                 () = sleep_until(next_attempt).then(|()| self.wait_for_locks()), if attempts.len() < max_attempts => {
                     attempts.push(attempt(false));
                     next_attempt = Instant::now() + redial.head_start(head_start);

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::awaited::AwaitedLock;
+use super::request::Request;
 use crate::backend::api::{Delivery, ShardStatus};
 use crate::base::{Moment, Rng};
 use crate::types::{Busy, Remaining};
@@ -101,13 +102,13 @@ impl Conditions<'_> {
         self.now + RecheckPolicy::of(lock, self.shard.delivery).delay(remaining, timing, self.rng)
     }
 
-    /// Returns when to recheck a lock, after a request that was `sent` has queued a waiter behind `busy`.
+    /// Returns when to recheck a lock, after `request` has queued a waiter behind `busy`.
     pub(super) fn recheck_after_reply(
         &self,
         lock: &mut AwaitedLock,
+        request: &Request,
         busy: &Busy,
         waiters_ahead: u64,
-        sent: Moment,
     ) -> Moment {
         let is_first = waiters_ahead == 0;
         let remaining = match busy.remaining {
@@ -117,11 +118,17 @@ impl Conditions<'_> {
             Remaining::NoExpiry => MAX_INTERVAL,
         };
         // The lease in a stale reply may have ended already.
-        let delay = if lock.is_stale(sent) {
+        let delay = if lock.is_stale(request.first_sent) {
             MIN_INTERVAL
         } else {
             let timing = if is_first { Timing::Prompt } else { Timing::Spread };
-            RecheckPolicy::of(Some(lock), self.shard.delivery).delay(remaining, timing, self.rng)
+            let policy = match request.policy {
+                RecheckPolicy::Push => RecheckPolicy::of(Some(lock), self.shard.delivery),
+                // The request has promised an early recheck. That holds even if messages are pushed again by now, as when a
+                // quorum has skipped a failed server during the request.
+                promised => promised,
+            };
+            policy.delay(remaining, timing, self.rng)
         };
         // Another library's holder makes no hand-over, so its lock is rechecked more often.
         let longest = if !busy.is_foreign() {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::awaited::EventCount;
+use super::recheck::RecheckPolicy;
 use crate::backend::api::{Acquire, AcquireReply, LastContact, Mode, Reply, Ticket};
 use crate::base::{Kind, Moment, OwnerId};
 use crate::engine::state::spec::Spec;
@@ -17,9 +18,8 @@ pub(crate) struct Request {
     pub(crate) spec: Arc<Spec>,
     /// Whether the owner joins the queue if the lock is held.
     pub(super) mode: Mode,
-    /// The time within which this client promises its next recheck. After it, a hand-over may skip the client's waiters
-    /// as dead.
-    pub(super) liveness_interval: Duration,
+    /// Decides the time within which this request promises the next recheck.
+    pub(super) policy: RecheckPolicy,
     /// When this request was sent, or the first of the earlier ones whose outcome is still unknown. A lease in the
     /// reply may have begun with any of them, so its deadline counts from this time.
     pub(crate) first_sent: Moment,
@@ -51,7 +51,7 @@ impl Request {
             // The length of a grant to this owner. It is longer for a distant server, to leave time for the claim.
             claim_lease: lease::claim_time_at(spec.lease, self.round_trip),
             mode: self.mode,
-            max_recheck_delay: self.liveness_interval,
+            max_recheck_delay: self.policy.liveness_interval(),
             max_waiters: spec.max_waiters,
             holder_info: &spec.holder_info,
             last_contact: self.last_contact,

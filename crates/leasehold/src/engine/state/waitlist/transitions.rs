@@ -120,7 +120,7 @@ impl Waitlist {
             owner,
             spec: pending.spec.clone(),
             mode: if purpose == Purpose::Try { Mode::Try } else { Mode::Wait(pending.ticket) },
-            liveness_interval: policy.liveness_interval(),
+            policy,
             first_sent: pending.begin_request(purpose, now),
             events_before: self.locks.events,
             run_id: shard.run_id,
@@ -226,7 +226,7 @@ impl Waitlist {
                 }
                 let lock = self.locks.get_mut(&spec.keys)?;
                 lock.is_foreign = contention.is_foreign();
-                return Some(conditions.recheck_after_reply(lock, contention, waiters_ahead, sent));
+                return Some(conditions.recheck_after_reply(lock, request, contention, waiters_ahead));
             }
             AcquireReply::Busy(ref contention) => {
                 pending.wrote_nothing();

@@ -6,9 +6,11 @@ mod cluster;
 mod fence;
 mod fixture;
 mod outages;
+mod packet_loss;
 mod push;
 mod quorum_backend;
 mod quorum_locks;
+mod quorum_queue;
 mod refusals;
 mod sentinel;
 
@@ -23,7 +25,7 @@ use crate::ErrorKind::{Busy, Denied, TimedOut, Unavailable};
 use crate::simulation::engine::rig::{Waiter, ends_within, hold, release};
 use crate::simulation::ms;
 use crate::simulation::world::Layout::{self, Cluster, Quorum, Sentinel, Standalone};
-use crate::simulation::world::{Failover, Fault, Trace};
+use crate::simulation::world::{Failover, Fault, Host, OldConnections, Process, Trace};
 use crate::{Ack, Client, ErrorKind, HoldState, Lock, LostReason, Outcome};
 
 /// Enough for a few round trips, and too short for a poll or a timeout.

@@ -5,7 +5,8 @@ use std::time::Duration;
 use leasehold_model::{Bytes, ClientId};
 use tokio::sync::mpsc;
 
-use super::{ClientHost, Host, Inbound, Lane, Network, Packet, Socket};
+use super::{ClientHost, Host, Inbound, Lane, Network, Packet, Socket, separates};
+use crate::backend::transport::Answer;
 use crate::simulation::world::{PushFault, RequestFault};
 
 /// The time after which a server closes a connection whose packets have stopped without notice.
@@ -22,6 +23,25 @@ impl Network {
         &mut self.clients[index]
     }
 
+    fn machine_at(&self, address: &str) -> usize {
+        self.machines.iter().position(|machine| machine.address == address).expect("a known address")
+    }
+
+    /// Opens a connection that sends nothing. Returns the answer and its delay, or `None` during a partition.
+    ///
+    /// The machine answers even if its server is busy or frozen, and the server spends no time on a handshake.
+    pub(in crate::simulation) fn probe(&mut self, host: Host, address: &str) -> Option<(Answer, Duration)> {
+        self.probes += 1;
+        let index = self.machine_at(address);
+        let server = Host::Server(index);
+        if separates(&self.partitions, host, server) || separates(&self.lossy_partitions, host, server) {
+            return None;
+        }
+        let answer = if self.machines[index].server.is_some() { Answer::Accepted } else { Answer::Refused };
+        let one_way = Duration::from_millis(*self.latency.end()) + self.distance(host, server);
+        Some((answer, one_way * 2 + self.client(host).handshake_delay))
+    }
+
     /// Begins to open a connection.
     pub(in crate::simulation) fn open(
         &mut self,
@@ -29,8 +49,7 @@ impl Network {
         address: &str,
     ) -> (ClientId, mpsc::UnboundedReceiver<Inbound>) {
         let Host::Client(client) = host else { panic!("{host:?} is not a client") };
-        let server =
-            self.machines.iter().position(|machine| machine.address == address).expect("a known address");
+        let server = self.machine_at(address);
         let id = self.new_id().cast_signed();
         let (inbox, inbound) = mpsc::unbounded_channel();
         self.attempts += 1;
@@ -51,6 +70,9 @@ impl Network {
 
     /// Closes the client's end. Requests that are in transit still arrive.
     pub(in crate::simulation) fn close(&mut self, id: ClientId) {
+        if self.is_repeating_connect(id) {
+            return self.deliver(Packet::Close(id));
+        }
         let Some(socket) = self.sockets.get_mut(&id) else { return };
         socket.inbox = None;
         let delay = if socket.is_half_open { KEEP_ALIVE } else { Duration::ZERO };

@@ -1,9 +1,11 @@
 //! Carries packets between the clients and the servers, and from primaries to their replicas.
 //!
-//! As with TCP, each direction of a connection keeps its order, and a partition delays packets until it ends.
+//! As with TCP, each direction of a connection keeps its order. One kind of partition delays packets until it ends, and
+//! the other [drops them](packet_loss).
 
 mod clients;
 mod describe;
+mod packet_loss;
 mod servers;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -18,6 +20,7 @@ use tokio::time::{Instant, timeout_at};
 use tracing::debug;
 
 use self::describe::{describe, describe_inbound};
+pub(in crate::simulation) use self::packet_loss::OldConnections;
 use super::executions::Executions;
 use super::interception::{PushFault, PushHook, RequestFault, RequestHook};
 use super::machine::{ADMIN, Machine};
@@ -27,6 +30,16 @@ use super::occupancy::Occupancy;
 pub(in crate::simulation) enum Host {
     Client(usize),
     Server(usize),
+}
+
+/// A pair of hosts that cannot reach each other. `None` stands for every other host.
+type Partition = (Host, Option<Host>);
+
+fn separates(partitions: &[Partition], from: Host, to: Host) -> bool {
+    partitions.iter().any(|&(one, other)| {
+        (one == from && other.is_none_or(|other| other == to))
+            || (one == to && other.is_none_or(|other| other == from))
+    })
 }
 
 /// An ordered sequence of packets.
@@ -83,11 +96,17 @@ pub(in crate::simulation) struct Network {
     pub(in crate::simulation) latency: RangeInclusive<u64>,
     /// Clients whose packets take longer by this time, in each direction.
     pub(in crate::simulation) distances: Vec<(Host, Duration)>,
-    /// Pairs of hosts that cannot reach each other. `None` stands for every other host.
-    pub(in crate::simulation) partitions: Vec<(Host, Option<Host>)>,
+    /// The partitions that deliver all packets as soon as they end.
+    pub(in crate::simulation) partitions: Vec<Partition>,
+    /// The partitions that drop packets.
+    lossy_partitions: Vec<Partition>,
+    /// The latest delay of each lane whose first packet has been dropped.
+    repeat_delays: BTreeMap<Lane, Duration>,
     pub(in crate::simulation) machines: Vec<Machine>,
     /// The number of connections that clients have begun to open.
     pub(in crate::simulation) attempts: usize,
+    /// The number of further connections, on which they send nothing.
+    pub(in crate::simulation) probes: usize,
     pub(in crate::simulation) occupancy: Occupancy,
     pub(in crate::simulation) executions: Executions,
     clients: Vec<ClientHost>,
@@ -108,8 +127,11 @@ impl Network {
             latency: 1..=1,
             distances: Vec::new(),
             partitions: Vec::new(),
+            lossy_partitions: Vec::new(),
+            repeat_delays: BTreeMap::new(),
             machines: Vec::new(),
             attempts: 0,
+            probes: 0,
             occupancy: Occupancy::default(),
             executions: Executions::default(),
             clients: Vec::new(),
@@ -162,9 +184,9 @@ impl Network {
         self.send(lane, delay, packet);
     }
 
-    /// Returns when the first packet of a lane can arrive, or `None` while something blocks it.
-    fn arrival(&self, lane: Lane, earliest: Duration) -> Option<Duration> {
-        let (from, to) = match lane {
+    /// Returns the sender and the receiver of a lane. A single packet has none, and neither has a former replica's lane.
+    fn ends(&self, lane: Lane) -> Option<(Host, Host)> {
+        Some(match lane {
             Lane::ToServer(id) => {
                 (Host::Client(self.sockets[&id].client), Host::Server(self.sockets[&id].server))
             }
@@ -177,16 +199,24 @@ impl Network {
             Lane::FromReplica(replica) => {
                 (Host::Server(replica), Host::Server(self.machines[replica].primary?))
             }
-            Lane::Single(_) => return Some(earliest),
-        };
-        let separates = |&(one, other): &(Host, Option<Host>)| {
-            (one == from && other.is_none_or(|other| other == to))
-                || (one == to && other.is_none_or(|other| other == from))
-        };
+            Lane::Single(_) => return None,
+        })
+    }
+
+    fn distance(&self, from: Host, to: Host) -> Duration {
         let distance = self.distances.iter().find(|(host, _)| [from, to].contains(host));
-        let earliest = earliest + distance.map_or(Duration::ZERO, |(_, distance)| *distance);
+        distance.map_or(Duration::ZERO, |(_, distance)| *distance)
+    }
+
+    /// Returns when the first packet of a lane can arrive, or `None` while something blocks it.
+    fn arrival(&self, lane: Lane, earliest: Duration) -> Option<Duration> {
+        if let Lane::Single(_) = lane {
+            return Some(earliest);
+        }
+        let (from, to) = self.ends(lane)?;
+        let earliest = earliest + self.distance(from, to);
         match to {
-            _ if self.partitions.iter().any(separates) => None,
+            _ if separates(&self.partitions, from, to) => None,
             Host::Server(index) if self.machines[index].is_frozen => None,
             Host::Server(index) => Some(earliest.max(self.machines[index].busy_until)),
             Host::Client(_) => Some(earliest),
@@ -208,6 +238,9 @@ impl Network {
                 let deadlines = self.machines.iter().filter_map(Machine::next_deadline);
                 return self.started.checked_add(deadlines.chain(next.map(|(at, ..)| at)).min()?);
             };
+            if self.drop_first(lane) {
+                continue;
+            }
             let mut queue = self.lanes.remove(&lane).unwrap();
             let (_, packet) = queue.pop_front().unwrap();
             self.lanes.extend((!queue.is_empty()).then_some((lane, queue)));
