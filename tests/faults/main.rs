@@ -3,6 +3,7 @@
 
 mod fenced_writes;
 mod heap;
+mod packet_loss;
 mod process;
 mod quorum_refusals;
 mod server;

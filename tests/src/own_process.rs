@@ -25,10 +25,23 @@ macro_rules! own_process {
 /// If the test fails in the child.
 #[must_use]
 pub fn rerun() -> bool {
+    rerun_with(test_binary())
+}
+
+/// Like [`rerun`], but the child has a network namespace of its own, whose loopback interface is down. This needs root.
+#[must_use]
+pub fn rerun_in_network_namespace() -> bool {
+    let binary = test_binary();
+    let mut command = Command::new("unshare");
+    command.arg("--net").arg(binary.get_program()).args(binary.get_args());
+    rerun_with(command)
+}
+
+fn rerun_with(mut command: Command) -> bool {
     if env::var_os(IS_CHILD_VAR).is_some() {
         return false;
     }
-    let output = test_binary()
+    let output = command
         .args(["--exact", "--include-ignored", "--show-output"])
         .arg(thread::current().name().expect("the test runner names each thread after its test"))
         .env(IS_CHILD_VAR, "1")

@@ -161,6 +161,9 @@ impl<C> ClientBuilder<C> {
     ///
     /// By default an attempt may take 10 s, and up to two more start in parallel, at least 2 s apart. While attempts
     /// time out, the delay between them grows by up to 10 s, so that an overloaded server can recover.
+    ///
+    /// If a reconnection has taken this long and the host does not answer at all, the client probes it with a plain TCP
+    /// connection every 0.7 s. It starts another attempt as soon as the host answers.
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.options.node.connect_timeout = timeout;
         self.options.node.slow_connect_timeout = None;

@@ -82,7 +82,9 @@ impl Lock {
     /// reply is never reported as busy, and anything that the request may have written is removed in the background.
     ///
     /// Each attempt gets the whole [command timeout](crate::ClientBuilder::command_timeout), so the call outlasts a short
-    /// stall of the server. It waits as long for an overloaded server. A caller with a deadline should use [`max_wait`](Self::max_wait) instead, also with zero.
+    /// stall of the server. It waits as long for an overloaded server. After a timeout on the same name, it first waits
+    /// up to one more command timeout for the cleanup of that call. A caller with a deadline should use
+    /// [`max_wait`](Self::max_wait) instead, also with zero.
     #[doc(alias("try_lock", "tryLock"))]
     #[must_use = "this returns a new handle and leaves the original unchanged"]
     pub fn no_wait(&self) -> Self {
@@ -92,8 +94,8 @@ impl Lock {
     /// Renews each hold every third of `lease` while its guard lives. This is the default, with the client's
     /// [`lease`](crate::ClientBuilder::lease).
     ///
-    /// The lease is how long the lock stays taken after its holder crashes. A hold survives an outage shorter than
-    /// half of the lease, and a round-trip time of up to a quarter of it.
+    /// The lease is how long the lock stays taken after its holder crashes. A hold survives a round-trip time of up to a
+    /// quarter of the lease, and normally an outage shorter than half of it. See "Outages" in the manual's guarantees.
     ///
     /// # Errors
     ///
