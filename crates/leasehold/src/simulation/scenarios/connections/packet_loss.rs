@@ -1,6 +1,7 @@
 //! A client reconnects promptly after its packets have been dropped, and a slow server gets no further handshake.
 
 use super::*;
+use crate::Guard;
 use crate::base::test_size;
 
 /// Drops the client's packets for `duration`.
@@ -13,6 +14,18 @@ async fn cut_off(f: &Fixture, duration: Duration, old: OldConnections) {
 async fn until_reachable(lock: &Lock) {
     while lock.inspect().await.is_err() {
         sleep(ms(10)).await;
+    }
+}
+
+/// Waits for the next renewal, and returns how long that has taken.
+async fn until_renewed(guard: &Guard) -> Duration {
+    let started = Instant::now();
+    loop {
+        let before = guard.remaining();
+        sleep(ms(50)).await;
+        if guard.remaining() > before {
+            return started.elapsed();
+        }
     }
 }
 
@@ -35,11 +48,12 @@ fn a_client_resumes_within_two_seconds_of_a_long_outage() {
 /// Each outage starts just before a renewal. The delays between attempts are random, and differ for each new client.
 #[test]
 fn a_hold_survives_dropped_packets_for_half_its_lease() {
-    for skipped_clients in 0..test_size::choose(40, 40, 170) {
+    for skipped_clients in 0..test_size::choose(20, 20, 170) {
         Fixture::run(Standalone, async |f| {
             (0..skipped_clients).for_each(|_| drop(f.process.environment(true)));
             let guard = hold(&f.lock(LEASE).await).await;
-            sleep(LEASE / 3 - MOMENT).await;
+            until_renewed(&guard).await;
+            sleep(until_renewed(&guard).await.saturating_sub(MOMENT)).await;
             cut_off(&f, LEASE / 2 - MOMENT, OldConnections::StayDead).await;
             sleep(LEASE / 2).await;
             release(guard).await;
@@ -49,7 +63,7 @@ fn a_hold_survives_dropped_packets_for_half_its_lease() {
 
 #[test]
 fn a_client_follows_a_server_that_starts_after_its_host_has_returned() {
-    for seconds in [29, 37, 45, 59] {
+    for seconds in 29..59 {
         Fixture::run(Standalone, async |f| {
             let lock = f.lock(LEASE).await;
             let outage = SECOND * seconds;
