@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use super::awaited::AwaitedLock;
-use super::request::Request;
 use crate::backend::api::{Delivery, ShardStatus};
 use crate::base::{Moment, Rng};
 use crate::types::{Busy, Remaining};
@@ -102,11 +101,13 @@ impl Conditions<'_> {
         self.now + RecheckPolicy::of(lock, self.shard.delivery).delay(remaining, timing, self.rng)
     }
 
-    /// Returns when to recheck a lock, after `request` has queued a waiter behind `busy`.
+    /// Returns when to recheck a lock, after a request has queued a waiter behind `busy`. The request was first sent at
+    /// `first_sent`, and last with the policy `sent_with`.
     pub(super) fn recheck_after_reply(
         &self,
         lock: &mut AwaitedLock,
-        request: &Request,
+        first_sent: Moment,
+        sent_with: RecheckPolicy,
         busy: &Busy,
         waiters_ahead: u64,
     ) -> Moment {
@@ -118,11 +119,11 @@ impl Conditions<'_> {
             Remaining::NoExpiry => MAX_INTERVAL,
         };
         // The lease in a stale reply may have ended already.
-        let delay = if lock.is_stale(request.first_sent) {
+        let delay = if lock.is_stale(first_sent) {
             MIN_INTERVAL
         } else {
             let timing = if is_first { Timing::Prompt } else { Timing::Spread };
-            let policy = match request.policy {
+            let policy = match sent_with {
                 RecheckPolicy::Push => RecheckPolicy::of(Some(lock), self.shard.delivery),
                 // The request has promised an early recheck. That holds even if messages are pushed again by now, as when a
                 // quorum has skipped a failed server during the request.

@@ -226,7 +226,14 @@ impl Waitlist {
                 }
                 let lock = self.locks.get_mut(&spec.keys)?;
                 lock.is_foreign = contention.is_foreign();
-                return Some(conditions.recheck_after_reply(lock, request, contention, waiters_ahead));
+                let Request { first_sent, policy, .. } = *request;
+                return Some(conditions.recheck_after_reply(
+                    lock,
+                    first_sent,
+                    policy,
+                    contention,
+                    waiters_ahead,
+                ));
             }
             AcquireReply::Busy(ref contention) => {
                 pending.wrote_nothing();
