@@ -21,6 +21,7 @@ mod numbered;
 mod once;
 mod operator;
 mod options;
+mod reentrant;
 mod results;
 mod rw_lock;
 mod semaphore;

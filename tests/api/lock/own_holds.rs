@@ -68,7 +68,8 @@ async fn a_task_that_waits_for_its_own_lock_is_warned_once() {
     let [warning] = &log.containing("waiting for a lock that it acquired")[..] else {
         panic!("{:?}", log.containing(""))
     };
-    for name in [lock.name(), "Held::scope", "Guard::reenter", "Lock::acquire_as"] {
+    for name in [lock.name(), "Held::scope", "Guard::reenter", "Lock::acquire_as", "ClientBuilder::reentrant"]
+    {
         assert!(warning.contains(name), "{warning}");
     }
 }

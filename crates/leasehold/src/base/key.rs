@@ -32,6 +32,11 @@ impl Kind {
     const ALL: [Self; 6] =
         [Self::Lock, Self::RwLock, Self::Semaphore, Self::Latch, Self::Barrier, Self::NumberedPermits];
 
+    /// Returns `true` for a semaphore and for numbered permits.
+    pub(crate) fn has_permits(self) -> bool {
+        matches!(self, Self::Semaphore | Self::NumberedPermits)
+    }
+
     /// Returns the letter that identifies this kind in the scripts.
     pub(crate) fn letter(self) -> &'static str {
         match self {

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use super::call::block_on;
 use super::election::Election;
 use super::guard::Guard;
 use super::listing::{Listing, Scan};
 use super::multi::AllLocks;
 use super::numbered::NumberedPermits;
 use super::primitives::{Barrier, Latch, Lock, RwLock, Semaphore};
-use crate::base::background::block_on;
 use crate::client::connect::start_background;
 use crate::{ClientBuilder, ConnectionInfo, Error, HandOff, Health, Inspection, JobStatus, Topology};
 

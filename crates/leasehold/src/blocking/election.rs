@@ -3,10 +3,10 @@
 use std::ops::Deref;
 use std::time::Duration;
 
+use super::call::block_on;
 use super::guard::{Guard, Held};
 use super::primitives::hold_options;
 use super::watch::Watch;
-use crate::base::background::block_on;
 use crate::base::panic;
 use crate::guard::leadership::Published;
 use crate::primitives::candidacy::Candidacy;

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
-use crate::base::background::block_on;
+use super::call::block_on;
 use crate::engine::{Driver, IfAbandoned, SHUTDOWN_WAIT};
 use crate::guard::fencing::impl_holding;
-use crate::guard::scope::{SCOPE, scope_with};
+use crate::guard::scope::Scope;
 use crate::guard::work::Executing;
 use crate::{Error, HandOff, HoldEnd, HoldState, LostReason, Owner, Refused, Token};
 
@@ -62,9 +62,7 @@ macro_rules! guard {
 
             fn execute<T>(&self, executing: Executing, work: impl FnOnce() -> T) -> T {
                 let work = || self.0.semaphores_of_work().sync_scope(|| self.0.span().in_scope(work));
-                let scope = self.0.scope_of_work();
-                // Entering a scope panics in the destructor of a thread-local value, so an empty one is skipped.
-                let output = if scope.is_empty() { work() } else { SCOPE.sync_scope(scope, work) };
+                let output = self.0.scope_of_work().enter(work);
                 executing.finish();
                 output
             }
@@ -196,7 +194,7 @@ impl Held {
     /// Runs `work`, in which this client re-enters the hold instead of waiting for its lock. The scope covers
     /// the calling thread only. See [`Held::scope`](crate::Held::scope).
     pub fn scope<T>(&self, work: impl FnOnce() -> T) -> T {
-        SCOPE.sync_scope(scope_with(std::slice::from_ref(&self.0)), work)
+        Scope::with(std::slice::from_ref(&self.0)).enter(work)
     }
 
     /// Returns the async view of this hold, for example to repair its token with

@@ -1,6 +1,6 @@
 //! Blocking lists of locks and jobs.
 
-use crate::base::background::block_on;
+use super::call::block_on;
 use crate::{Error, Inspection};
 
 /// An iterator over locks or jobs. An error means that the list is incomplete. See [`Listing`](crate::Listing).

@@ -85,13 +85,14 @@ macro_rules! forward {
         #[doc = concat!("\n# Errors\n\nSee ", $link, ".")]
         pub fn $name(&self, $($arg: $type),*) -> Result<$out, crate::Error> {
             #[allow(deprecated, reason = "a deprecated method forwards to its deprecated counterpart")]
-            crate::base::background::block_on(self.0.$name($($arg),*)).map(Into::into)
+            crate::blocking::call::block_on(self.0.$name($($arg),*)).map(Into::into)
         }
     };
 }
 
 mod primitives;
 
+mod call;
 mod client;
 mod deprecated;
 mod election;

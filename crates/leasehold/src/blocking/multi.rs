@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use futures_util::future::select_all;
 
+use super::call::block_on;
 use super::guard::{AwaitRelease, Held, guard, lost_reason, stop_or_end};
 use super::primitives::{Lock, hold_options};
-use crate::base::background::block_on;
 
 use crate::engine::IfAbandoned;
-use crate::guard::scope::{SCOPE, scope_with};
+use crate::guard::scope::Scope;
 use crate::guard::work::Executing;
 use crate::{Done, Error, HoldEnd, HoldState, LostReason, Token, Tokens};
 
@@ -113,7 +113,7 @@ impl AllHeld {
 
     /// Runs `work`, in which this client re-enters any of these holds. See [`Held::scope`].
     pub fn scope<T>(&self, work: impl FnOnce() -> T) -> T {
-        SCOPE.sync_scope(scope_with(&self.0.0), work)
+        Scope::with(&self.0.0).enter(work)
     }
 }
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use super::call::block_on;
 use super::guard::{Guard, Held};
 use super::primitives::Lock;
-use crate::base::background::block_on;
 use crate::jobs::once::{Entry, describe_failure, record_completion};
 use crate::{Error, FailedAttempt, JobStatus, Once, Ran, Slot, SlotAttempt, SlotRun, Start, Success};
 

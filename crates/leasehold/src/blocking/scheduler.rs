@@ -4,10 +4,10 @@ use std::fmt::Display;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
+use super::call::block_on;
 use super::guard::Held;
 use super::once::execute;
 use super::primitives::Lock;
-use crate::base::background::block_on;
 use crate::jobs::scheduler::describe;
 use crate::{CancellationToken, Error, Slot, SlotAttempt};
 

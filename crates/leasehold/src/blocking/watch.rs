@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use super::call::block_on;
 use super::primitives::Lock;
-use crate::base::background::block_on;
 use crate::{Error, Seen};
 
 impl Lock {

@@ -44,6 +44,7 @@ pub(super) struct Options {
     pub(super) defaults: Defaults,
     pub(super) node: NodeConfig,
     pub(super) margin: Duration,
+    pub(super) is_reentrant: bool,
     pub(super) wait_for_server: Duration,
     /// `None` selects plain tokens, whose counters never expire.
     pub(super) keep_counters: Option<Duration>,
@@ -78,6 +79,7 @@ impl<C> ClientBuilder<C> {
                 ..NodeConfig::default()
             },
             margin: Duration::from_millis(50),
+            is_reentrant: false,
             wait_for_server: Duration::ZERO,
             keep_counters: Some(limits::KEEP_COUNTERS),
             settle: limits::LEASE,
@@ -147,6 +149,42 @@ impl<C> ClientBuilder<C> {
     #[cfg_attr(docsrs, doc(cfg(any(feature = "tls-aws-lc", feature = "tls-ring"))))]
     pub fn authorities(self, pem: &[u8]) -> Self {
         self.map_endpoints(|endpoint| endpoint.with_ca(pem))
+    }
+
+    /// Makes the client's locks reentrant: work runs in the [scope](crate::Held::scope) of its own locks, so a nested call
+    /// re-enters the hold instead of waiting for it. Default: off, and [`redisson`](Self::redisson) does not turn it on.
+    ///
+    /// This applies to `run` and `run_spawned` of locks, guards, read-write locks and multi-locks, and to the work of `once`,
+    /// schedulers and leaders. A call is nested if that work polls it, or passes it to `run_spawned`. Any other call waits
+    /// as usual, even in the same task or thread.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let builder = leasehold::memory::Store::new().builder();
+    /// let client = builder.reentrant().connect().await?;
+    /// let lock = client.lock("lock:stock")?;
+    /// let reserve_stock = async || lock.run(async |_| println!("reserving stock")).await?.into_output();
+    /// lock.run(async |_| reserve_stock().await).await?.into_result()?;
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// - **Concurrent calls of `acquire` inside the work do not exclude each other.** Concurrent calls of `run` do.
+    /// - **A guard from `acquire` needs [`guard.run`](crate::Guard::run) or [`guard.scope`](crate::Held::scope).** The client
+    ///   cannot tell which code runs under a guard, because one task or thread can serve many callers. `guard.timeout` opens
+    ///   no scope.
+    /// - Do not drive an executor, a parallel iterator or another caller's future inside the work, because their calls would
+    ///   re-enter too.
+    /// - Of a nested call's options, only `max_wait` applies, and a nested `no_wait` succeeds. A nested `wait_until_free`,
+    ///   `campaign`, or `write` under a reader fails with [`Invalid`](crate::ErrorKind::Invalid).
+    /// - Permits are not reentrant. A nested call of a semaphore or of numbered permits takes another one, unless you open a
+    ///   scope.
+    /// - The spawned work of another lock keeps the outer lock until it ends, and can re-enter it. Losing the outer lock does
+    ///   not drop that work, unless you open a scope. Its calls for that lock then fail with [`Lost`](crate::ErrorKind::Lost).
+    #[doc(alias("reentrancy", "recursive"))]
+    pub fn reentrant(mut self) -> Self {
+        self.options.is_reentrant = true;
+        self
     }
 
     /// Makes `connect` keep trying for this long while the server cannot be reached or is still loading, for a

@@ -243,10 +243,11 @@ impl<C> ClientBuilder<C> {
         let backend = connected.map_err(|error| {
             Error::from(error).at(Phase::Connect, address, connector.now().since(started))
         })?;
-        let Options { defaults, node: NodeConfig { command_timeout, backoff, .. }, margin, .. } =
-            self.options;
+        let Options {
+            defaults, node: NodeConfig { command_timeout, backoff, .. }, margin, is_reentrant, ..
+        } = self.options;
         let Connector { pushes, client, background, .. } = connector;
-        let settings = Settings { command_timeout, backoff, margin };
+        let settings = Settings { command_timeout, backoff, margin, is_reentrant };
         Ok(Handles {
             driver: Driver::start(backend, &pushes, client, settings, background),
             defaults: Arc::new(defaults),

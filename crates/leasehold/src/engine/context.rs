@@ -28,6 +28,8 @@ pub(crate) struct Settings {
     pub(crate) backoff: Backoff,
     /// The smallest safety margin that is subtracted from a deadline.
     pub(crate) margin: Duration,
+    /// Whether work runs in the scope of its own locks. Only guards read this.
+    pub(crate) is_reentrant: bool,
 }
 
 /// The shared part of a client. Tasks own this directly, and handles own it through the driver.

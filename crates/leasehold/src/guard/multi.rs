@@ -9,7 +9,7 @@ use leasehold_fencing::{Token, Tokens};
 use tracing::{Span, field, info_span};
 
 use super::held::{Held, SPAN_TARGET};
-use super::scope::{SCOPE, scope_with};
+use super::scope::Scope;
 use super::single::Guard;
 use crate::base::{HoldEnd, HoldState, LostReason, Outcome};
 use crate::types::Error;
@@ -113,7 +113,7 @@ impl AllHeld {
     ///
     /// This method is cancel safe if `work` is.
     pub async fn scope<F: Future>(&self, work: F) -> F::Output {
-        SCOPE.scope(scope_with(&self.0), work).await
+        Scope::with(&self.0).around(work).await
     }
 
     /// Returns a new span for work that runs under these holds. Its fields are lists.

@@ -7,7 +7,7 @@ use tracing::Instrument as _;
 
 use super::held::Held;
 use super::multi::{AllGuard, AllHeld};
-use super::scope::{self, SCOPE};
+use super::scope::Scope;
 use super::single::Guard;
 use super::spawn::{spawn, while_scope_is_held};
 use super::work::{Executing, while_held};
@@ -128,8 +128,8 @@ impl Guard {
     ) -> Result<W::Output, LostReason> {
         let executing = self.begin_work(if_abandoned);
         let semaphores = self.semaphores_of_work();
-        let work = SCOPE
-            .scope(self.scope_of_work(), async { semaphores.scope(engine::as_work(pin!(work()))).await });
+        let work =
+            self.scope_of_work().around(async { semaphores.scope(engine::as_work(pin!(work()))).await });
         // The work is dropped at the end of this statement, before it is recorded as finished.
         let result = while_held(pin!(work.instrument(self.span())), || self.state(), self.ended()).await;
         executing.finish();
@@ -140,7 +140,7 @@ impl Guard {
         Executing::begin(vec![self.held()], WorkKind::Interruptible, Some(if_abandoned))
     }
 
-    pub(crate) fn scope_of_work(&self) -> Vec<Held> {
+    pub(crate) fn scope_of_work(&self) -> Scope {
         scope_of_work(slice::from_ref(self))
     }
 
@@ -182,7 +182,7 @@ impl AllGuard {
         let executing = self.begin_work(if_abandoned);
         let semaphores = self.semaphores_of_work();
         let work = async { semaphores.scope(engine::as_work(pin!(work(self.held())))).await };
-        let work = SCOPE.scope(self.scope_of_work(), work);
+        let work = self.scope_of_work().around(work);
         let result = while_held(pin!(work.instrument(self.span())), || self.state(), self.ended()).await;
         if result.is_ok() {
             executing.finish();
@@ -200,7 +200,7 @@ impl AllGuard {
         Executing::begin(self.held().0, WorkKind::Interruptible, Some(if_abandoned))
     }
 
-    pub(crate) fn scope_of_work(&self) -> Vec<Held> {
+    pub(crate) fn scope_of_work(&self) -> Scope {
         scope_of_work(self.guards())
     }
 
@@ -209,9 +209,11 @@ impl AllGuard {
     }
 }
 
-/// Returns the current scope, extended so that calls in the work of `guards` take their turns within those guards'.
-fn scope_of_work(guards: &[Guard]) -> Vec<Held> {
-    let mut scope = scope::current();
-    scope.extend(guards.iter().filter(|guard| guard.has_turn()).map(Guard::held));
+/// Returns the scope in which the work of `guards` runs.
+fn scope_of_work(guards: &[Guard]) -> Scope {
+    let mut scope = Scope::current();
+    for guard in guards {
+        scope.add_for_work(guard, guard.has_turn());
+    }
     scope
 }

@@ -1,14 +1,35 @@
 //! Scopes, in which an acquisition re-enters a hold instead of waiting for its lock.
 
+use std::cell::RefCell;
+use std::mem::{self, ManuallyDrop};
+use std::pin::Pin;
+use std::slice;
 use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use pin_project_lite::pin_project;
 
 use super::held::Held;
 use crate::base::Keys;
 use crate::engine::Driver;
 
-tokio::task_local! {
-    /// The holds that the current task re-enters, innermost last.
-    pub(crate) static SCOPE: Vec<Held>;
+thread_local! {
+    /// The scope of the work that this thread is running or polling, which is empty between those calls.
+    ///
+    /// It has no destructor, so the blocking API can enter a scope in the destructor of another thread-local value. With
+    /// tokio's `task_local!`, that would panic.
+    static CURRENT: RefCell<ManuallyDrop<Scope>> = const { RefCell::new(ManuallyDrop::new(Scope(Vec::new()))) };
+}
+
+/// The holds that some work re-enters, innermost last.
+#[derive(Clone)]
+pub(crate) struct Scope(Vec<Entry>);
+
+#[derive(Clone)]
+struct Entry {
+    held: Held,
+    /// The option `reentrant` has added the hold, and not the user.
+    is_automatic: bool,
 }
 
 /// # Nested calls
@@ -17,7 +38,8 @@ tokio::task_local! {
 impl Held {
     /// Runs `work` in a scope where this client re-enters the hold instead of waiting for its lock.
     ///
-    /// Use this for nested code that acquires the lock itself and would otherwise deadlock. Of the nested handle's
+    /// Use this for nested code that acquires the lock itself and would otherwise deadlock. To open a scope for all work of
+    /// a client, use [`ClientBuilder::reentrant`](crate::ClientBuilder::reentrant). Of the nested handle's
     /// options, only [`max_wait`](crate::Lock::max_wait) applies. If the hold is lost, an acquisition in the scope fails
     /// with [`ErrorKind::Lost`](crate::ErrorKind::Lost).
     ///
@@ -53,20 +75,93 @@ impl Held {
     /// This method is cancel safe if `work` is.
     #[doc(alias("reentrant"))]
     pub async fn scope<F: Future>(&self, work: F) -> F::Output {
-        SCOPE.scope(scope_with(std::slice::from_ref(self)), work).await
+        Scope::with(slice::from_ref(self)).around(work).await
     }
 }
 
-/// Returns the holds of the current scope.
-pub(super) fn current() -> Vec<Held> {
-    SCOPE.try_with(Clone::clone).unwrap_or_default()
+impl Scope {
+    pub(crate) fn current() -> Self {
+        CURRENT.with_borrow(|scope| Self::clone(scope))
+    }
+
+    /// Returns the current scope, extended by `holds` for the user.
+    pub(crate) fn with(holds: &[Held]) -> Self {
+        let mut scope = Self::current();
+        scope.0.extend(holds.iter().map(|held| Entry { held: innermost_view(held), is_automatic: false }));
+        scope
+    }
+
+    /// Adds the hold of a guard whose work is about to run, if that work re-enters it.
+    pub(super) fn add_for_work(&mut self, held: &Held, has_turn: bool) {
+        let is_automatic =
+            held.driver.context.settings.is_reentrant && !held.record.keys.kind().has_permits();
+        if has_turn {
+            // The calls in the work take their turns within this guard's.
+            self.0.push(Entry { held: held.clone(), is_automatic });
+        } else if is_automatic {
+            // A guard from `acquire_as` has no turn, and must not hide the turn of an enclosing call.
+            self.0.push(Entry { held: innermost_view(held), is_automatic });
+        }
+    }
+
+    pub(super) fn holds(&self) -> impl Iterator<Item = &Held> {
+        self.0.iter().map(|entry| &entry.held)
+    }
+
+    /// Returns the holds for which the user has opened a scope.
+    pub(super) fn into_explicit_holds(self) -> impl Iterator<Item = Held> {
+        self.0.into_iter().filter(|entry| !entry.is_automatic).map(|entry| entry.held)
+    }
+
+    /// Makes this the current scope while `work` runs.
+    pub(crate) fn enter<T>(&mut self, work: impl FnOnce() -> T) -> T {
+        /// Restores the previous scope, also after a panic.
+        struct Exit<'a>(&'a mut Scope);
+
+        impl Drop for Exit<'_> {
+            fn drop(&mut self) {
+                self.0.swap_with_current();
+            }
+        }
+
+        self.swap_with_current();
+        let _exit = Exit(self);
+        work()
+    }
+
+    fn swap_with_current(&mut self) {
+        CURRENT.with_borrow_mut(|current| mem::swap(self, current));
+    }
+
+    /// Makes this the current scope whenever `work` is polled, and when it is dropped.
+    pub(crate) fn around<F: Future>(self, work: F) -> Scoped<F> {
+        Scoped { scope: self, work: Some(work) }
+    }
 }
 
-/// Returns the holds of the current scope, followed by `holds`.
-pub(crate) fn scope_with(holds: &[Held]) -> Vec<Held> {
-    let mut scope = current();
-    scope.extend(holds.iter().map(innermost_view));
-    scope
+pin_project! {
+    pub(crate) struct Scoped<F> {
+        scope: Scope,
+        // `None` only during the drop.
+        #[pin]
+        work: Option<F>,
+    }
+
+    impl<F> PinnedDrop for Scoped<F> {
+        fn drop(this: Pin<&mut Self>) {
+            let mut this = this.project();
+            this.scope.enter(|| this.work.set(None));
+        }
+    }
+}
+
+impl<F: Future> Future for Scoped<F> {
+    type Output = F::Output;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
+        let this = self.project();
+        this.scope.enter(|| this.work.as_pin_mut().map_or(Poll::Pending, |work| work.poll(context)))
+    }
 }
 
 /// Returns the hold that an acquisition of `keys` by this client re-enters.
@@ -83,5 +178,7 @@ pub(super) fn innermost_view(held: &Held) -> Held {
 }
 
 fn innermost(matches: impl Fn(&Held) -> bool) -> Option<Held> {
-    SCOPE.try_with(|scope| scope.iter().rev().find(|held| matches(held)).cloned()).ok()?
+    CURRENT.with_borrow(|scope| {
+        scope.0.iter().rev().map(|entry| &entry.held).find(|held| matches(held)).cloned()
+    })
 }

@@ -15,7 +15,7 @@ use tracing::{Instrument as _, Span, error, warn};
 
 use super::held::Held;
 use super::multi::AllHeld;
-use super::scope::{self, SCOPE};
+use super::scope::Scope;
 use super::single::Guard;
 use super::turn::Turn;
 use super::work::{Executing, while_held};
@@ -34,13 +34,17 @@ pub(super) async fn spawn<T: Send + 'static>(
     let Ok(runtime) = Handle::try_current() else {
         return Err(Error::invalid("`run_spawned` must be called on a tokio runtime").with_lock(&lock));
     };
-    let scope = scope::current();
+    let scope = Scope::current();
     let enclosing = Enclosing::keep(&scope, &holds);
     // The work counts from now, so that a client that closes before the task starts does not interrupt it.
     let executing = Executing::begin(holds.clone(), WorkKind::Spawned, None);
 
-    let drivers: Vec<_> =
-        holds.iter().chain(&scope).filter(|held| held.is_held()).map(|held| held.driver.clone()).collect();
+    let drivers: Vec<_> = holds
+        .iter()
+        .chain(scope.holds())
+        .filter(|held| held.is_held())
+        .map(|held| held.driver.clone())
+        .collect();
     let run = run.map(|done| {
         let Done { output, stopped, lock, release } = done?;
         Ok(Done { output: output?, stopped, lock, release })
@@ -54,7 +58,7 @@ pub(super) async fn spawn<T: Send + 'static>(
         }
         report.result = tokio::select! {
             biased;
-            result = AssertUnwindSafe(SCOPE.scope(scope, run)).catch_unwind() => Some(result),
+            result = AssertUnwindSafe(scope.around(run)).catch_unwind() => Some(result),
             never = warn_if_left_running(send_report.closed(), &holds[0]) => match never {},
         };
         enclosing.finish();
@@ -75,12 +79,14 @@ pub(super) async fn spawn<T: Send + 'static>(
     }
 }
 
-/// Polls the spawned `work` of the holds `own`, and drops it if a hold of the current scope is lost.
+/// Polls the spawned `work` of the holds `own`, and drops it if a hold is lost for which the user has opened a scope.
+///
+/// The option `reentrant` does not have that effect, because it would interrupt writes that finish without the option.
 pub(super) async fn while_scope_is_held<T>(
     own: Vec<Held>,
     mut work: BoxFuture<'static, T>,
 ) -> Result<T, Error> {
-    let mut scope = scope::current();
+    let mut scope: Vec<_> = Scope::current().into_explicit_holds().collect();
     // The work does not rely on a hold that was released before it began. `Enclosing` keeps the others.
     scope.retain(|held| held.state() != HoldState::Released);
     if scope.is_empty() {
@@ -125,13 +131,13 @@ struct Enclosing {
 
 impl Enclosing {
     /// Leaves out those of the work's `own` holds that it has not re-entered, so that it reports their release.
-    fn keep(scope: &[Held], own: &[Held]) -> Self {
+    fn keep(scope: &Scope, own: &[Held]) -> Self {
         let direct = || own.iter().filter(|own| !is_reentered(own));
         let is_direct = |held: &Held| direct().any(|own| Arc::ptr_eq(&own.record, &held.record));
-        let others: Vec<_> = scope.iter().filter(|held| !is_direct(held)).cloned().collect();
+        let others: Vec<_> = scope.holds().filter(|held| !is_direct(held)).cloned().collect();
         Self {
             _guards: others.iter().filter_map(|held| Guard::from_held(held.clone()).ok()).collect(),
-            _turns: scope.iter().filter_map(|held| held.turn.upgrade()).collect(),
+            _turns: scope.holds().filter_map(|held| held.turn.upgrade()).collect(),
             executing: Executing::begin(others, WorkKind::Spawned, Some(IfAbandoned::LeaveToExpire)),
         }
     }

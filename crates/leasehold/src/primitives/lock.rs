@@ -16,7 +16,8 @@ use crate::types::{ClientHolder, Error, ErrorKind, Evicted, HandOff, Seen, StopO
 /// request handler. [`acquire`](Self::acquire) returns a guard instead. To limit the wait, call
 /// [`max_wait`](Self::max_wait) or [`no_wait`](Self::no_wait) first.
 ///
-/// A nested call for the same lock waits for itself, unless it is made inside [`Held::scope`](crate::Held::scope).
+/// A nested call for the same lock waits for itself, unless it is made inside [`Held::scope`](crate::Held::scope), or in the
+/// work of a [reentrant](crate::ClientBuilder::reentrant) client.
 ///
 /// A `Lock` is only a name and options; creating it sends nothing. Options that can be invalid return a `Result`, so
 /// that a mistake is reported where it is made.
@@ -235,8 +236,8 @@ impl Lock {
 impl Lock {
     /// Re-enters the hold of `owner`, with the same token, without a command. See [`Owner`] for an example.
     ///
-    /// It opens no [scope](crate::Held::scope), so the guard's work does not wait for concurrent calls, and a nested
-    /// `acquire` does not re-enter the hold.
+    /// It opens no [scope](crate::Held::scope), so the guard's work does not wait for concurrent calls. A nested
+    /// `acquire` re-enters the hold only in the work of a [reentrant](crate::ClientBuilder::reentrant) client.
     ///
     /// # Errors
     ///

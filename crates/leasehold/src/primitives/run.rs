@@ -18,7 +18,8 @@ impl Lock {
     /// a timer is late. Tasks and threads that it has spawned keep running, so give them
     /// [`Held::cancellation_token`], and send the [`token`](Held::token) with every write.
     ///
-    /// If `work` takes this lock again, it waits for itself, unless it does so inside [`Held::scope`].
+    /// If `work` takes this lock again, it waits for itself, unless it does so inside [`Held::scope`] or the client is
+    /// [reentrant](crate::ClientBuilder::reentrant).
     ///
     /// `work` runs in a `tracing` span named `hold`, which has the fields `lock` and `token`. Its level is `INFO` and
     /// its target is `leasehold::hold`.
@@ -61,7 +62,8 @@ impl Lock {
     /// Use this wherever the caller can be dropped, as in a request handler. A loss of the lock still drops `work`.
     ///
     /// `work` runs in the caller's `tracing` span, and in the caller's [scope](Held::scope), whose locks it keeps too.
-    /// The loss of any of them drops it. It does not see other task-local values. If it panics, the panic continues in the caller.
+    /// The loss of any of them drops it, unless only the option [`reentrant`](crate::ClientBuilder::reentrant) has put that
+    /// lock into the scope. It does not see task-local values. If it panics, the panic continues in the caller.
     ///
     /// If the caller has gone, the client logs a panic or a loss, and drops the output of `work`. An error in that
     /// output is not logged, so log it in `work`.
@@ -108,7 +110,8 @@ impl Lock {
     /// By default it waits without a limit, and keeps retrying with backoff while the server is unreachable. See
     /// [`Lock`] for an example.
     ///
-    /// A caller that already holds this lock waits for itself, unless it is inside [`Held::scope`].
+    /// A caller that already holds this lock waits for itself, unless it is inside [`Held::scope`], or in the work of a
+    /// [reentrant](crate::ClientBuilder::reentrant) client.
     ///
     /// # Errors
     ///

@@ -3,7 +3,7 @@
 use leasehold::{AnyClient, ErrorKind, blocking};
 use leasehold_tests::Limited;
 
-use super::support::{SOON, client, servers};
+use super::support::{SOON, builder, client, servers};
 
 #[tokio::test]
 async fn one_code_path_serves_a_client_and_a_quorum() {
@@ -20,4 +20,12 @@ async fn one_code_path_serves_a_client_and_a_quorum() {
         assert!(!guard.is_held());
         assert_eq!(client.lock(name).unwrap().acquire().await.unwrap_err().kind(), ErrorKind::Closed);
     }
+}
+
+#[tokio::test]
+async fn the_work_of_a_reentrant_quorum_client_reenters() {
+    let servers = servers(3).await;
+    let lock = builder(&servers).reentrant().connect().await.unwrap().lock("a").unwrap();
+    let nested = async |_| lock.no_wait().acquire().await.unwrap().hold_count();
+    assert_eq!(lock.run(nested).await.unwrap().into_output().unwrap(), 2);
 }

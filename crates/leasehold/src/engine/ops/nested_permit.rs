@@ -13,7 +13,7 @@ use futures_util::future::BoxFuture;
 use tokio::task::futures::TaskLocalFuture;
 use tracing::warn;
 
-use crate::base::{Keys, Kind};
+use crate::base::Keys;
 use crate::engine::context::Context;
 
 /// A nested call is correct while other holders release their permits, so only a long wait is warned about.
@@ -59,7 +59,8 @@ impl HeldSemaphores {
 
 /// A collision only causes a spurious warning.
 fn hash_of_semaphore(keys: &Keys) -> Option<u32> {
-    matches!(keys.kind(), Kind::Semaphore | Kind::NumberedPermits)
+    keys.kind()
+        .has_permits()
         .then(|| (BuildHasherDefault::<DefaultHasher>::default().hash_one(keys.name()) >> 32) as u32)
 }
 

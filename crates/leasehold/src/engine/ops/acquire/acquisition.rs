@@ -4,11 +4,11 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::{Span, debug, info, warn};
+use tracing::{debug, info, warn};
 
-use super::wait_span;
+use super::wait_span::WaitSpan;
 use crate::backend::api::{BackendError, BackendErrorKind};
-use crate::base::{Kind, Moment, OwnerId, metrics};
+use crate::base::{Moment, OwnerId, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::waitlist;
 use crate::engine::ops::admission::CallAdmission;
@@ -266,8 +266,7 @@ impl<'a> Acquisition<'a> {
             // One task often runs many calls of a semaphore, as with `join_all`, and they wait for each other.
             // `nested_permit` warns of those that are nested.
             let Spec { keys, share, .. } = &**self.spec;
-            let is_one_of_many = matches!(keys.kind(), Kind::Semaphore | Kind::NumberedPermits)
-                && share.count < share.capacity;
+            let is_one_of_many = keys.kind().has_permits() && share.count < share.capacity;
             // True if the current task has acquired this lock and still holds it. The warning is rate-limited.
             if !is_one_of_many
                 && self.context.table().holders.should_warn(&self.spec.keys, self.context.now())
@@ -276,7 +275,7 @@ impl<'a> Acquisition<'a> {
                     lock = self.spec.keys.name(),
                     "this task is waiting for a lock that it acquired and has not released; unless another task \
                      owns that guard, this can deadlock. To re-enter, use `Held::scope`, `Guard::reenter` or \
-                     `Lock::acquire_as`"
+                     `Lock::acquire_as`. With `ClientBuilder::reentrant`, the work of `run` re-enters its own locks"
                 );
             }
         }
