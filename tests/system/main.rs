@@ -10,6 +10,7 @@ mod fencing;
 mod frozen_api;
 mod hand_over;
 mod layers;
+mod log_crate;
 mod manual;
 mod metrics;
 mod model;

@@ -11,12 +11,10 @@ use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
-use tracing::Dispatch;
-use tracing::instrument::WithSubscriber as _;
-use tracing::subscriber::NoSubscriber;
 
 use super::clock::Clock;
 use super::executor::Executor;
+use super::subscriber::Subscriber;
 
 static THREAD: Mutex<Weak<Thread>> = Mutex::new(Weak::new());
 
@@ -25,7 +23,7 @@ static THREAD: Mutex<Weak<Thread>> = Mutex::new(Weak::new());
 pub(crate) struct Background {
     thread: Arc<Thread>,
     /// The subscriber that was current when the client was created, so that a scoped one receives its events.
-    subscriber: Option<Dispatch>,
+    subscriber: Subscriber,
     clock: Clock,
 }
 
@@ -69,11 +67,7 @@ impl Background {
     }
 
     fn new(thread: Arc<Thread>, clock: Clock) -> Self {
-        let subscriber = tracing::dispatcher::get_default(|current| {
-            // Capturing "no subscriber" would hide a global one that is installed later.
-            (!current.is::<NoSubscriber>()).then(|| current.clone())
-        });
-        Self { thread, subscriber, clock }
+        Self { thread, subscriber: Subscriber::current(), clock }
     }
 
     /// Returns the process in which the thread runs, or `None` if the tasks run on the caller's runtime.
@@ -94,10 +88,7 @@ impl Background {
         let Self { thread, subscriber, .. } = self.clone();
         self.thread.executor.start(Box::pin(async move {
             let _thread = thread;
-            match subscriber {
-                Some(subscriber) => task.with_subscriber(subscriber).await,
-                None => task.await,
-            }
+            subscriber.around(task).await;
         }))
     }
 

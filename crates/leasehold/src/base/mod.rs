@@ -18,6 +18,7 @@ pub(crate) mod owner;
 pub(crate) mod panic;
 #[cfg(test)]
 pub(crate) mod seed;
+mod subscriber;
 #[cfg(test)]
 pub(crate) mod test_size;
 
@@ -33,3 +34,4 @@ pub(crate) use metrics::{AcquireTimer, Class};
 pub(crate) use observable::Observable;
 pub use outcome::{HoldEnd, HoldState, LostReason, Outcome, States};
 pub(crate) use owner::OwnerId;
+pub(crate) use subscriber::Subscriber;

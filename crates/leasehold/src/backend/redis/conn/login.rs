@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use fred::types::config::Config;
 use tokio::time::sleep;
-use tracing::instrument::WithSubscriber as _;
 use tracing::{debug, warn};
 
 use super::connection::{Connection, Handshake, to_bytes};
@@ -15,7 +14,7 @@ use super::provider::{Issued, Provider};
 use super::transport::{Client, Dialer, Purpose, TransportTask};
 use crate::backend::api::{BackendErrorKind, Result};
 use crate::backend::redis::codec::ErrorDecoder;
-use crate::base::{Moment, clock};
+use crate::base::{Moment, Subscriber, clock};
 
 /// The bounds of the delay after a failed attempt, which is an eighth of the time until the credentials expire.
 const MIN_DELAY: Duration = Duration::from_millis(250);
@@ -77,7 +76,7 @@ impl Connection {
                 () = work => Ok(()),
             }
         };
-        Self { client, task: TransportTask::new(tokio::spawn(task.with_current_subscriber())) }
+        Self { client, task: TransportTask::new(tokio::spawn(Subscriber::current().around(task))) }
     }
 }
 

@@ -10,10 +10,10 @@ use fred::types::config::Config;
 use futures_util::future::LocalBoxFuture;
 use tokio::sync::watch;
 use tokio::time::timeout;
-use tracing::{debug, dispatcher, warn};
+use tracing::{debug, warn};
 
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
-use crate::base::{Background, Moment, clock, panic};
+use crate::base::{Background, Moment, Subscriber, clock, panic};
 use crate::types::Credentials;
 
 /// The shortest time for which credentials are reused.
@@ -150,10 +150,10 @@ impl Provider {
 
     fn spawn_call(self: &Arc<Self>, start: Moment) {
         let provider = Arc::clone(self);
-        let subscriber = dispatcher::get_default(Clone::clone);
+        let subscriber = Subscriber::current();
         let spawned = Background::start().and_then(|background| {
             std::thread::Builder::new().name("leasehold-login".to_owned()).spawn(move || {
-                let _subscriber = dispatcher::set_default(&subscriber);
+                let _subscriber = subscriber.set_default();
                 provider.finish_call(background.runtime().block_on(provider.call(start)));
             })
         });
