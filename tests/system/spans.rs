@@ -166,6 +166,29 @@ async fn a_wait_has_a_span_under_its_callers_until_it_ends() -> anyhow::Result<(
     Ok(())
 }
 
+/// Subscribers take the length of a span from its first entry, or from its last exit.
+#[tokio::test(start_paused = true)]
+async fn the_span_of_a_wait_is_entered_at_its_start_and_at_its_end() -> anyhow::Result<()> {
+    const ENTERED: &str = "wait{lock=\"a\"}: enter\nwait{lock=\"a\"}: exit\n";
+    own_process!(Ok(()));
+    let (log, _capture) = Log::capture(Level::INFO, FmtSpan::ACTIVE);
+    let store = Store::new();
+    let holder = store.client().lock("a")?.acquire().await?;
+    let lock = store.client().lock("a")?;
+    let mut cancelled = Box::pin(lock.acquire());
+    let mut granted = Box::pin(lock.acquire());
+    for call in [&mut cancelled, &mut granted] {
+        assert!(timeout(SECOND, call).await.is_err());
+        assert_eq!(log.take(), ENTERED);
+    }
+    drop(cancelled);
+    assert_eq!(log.take(), ENTERED);
+    drop(holder);
+    let _guard = granted.await?;
+    assert_eq!(log.take(), ENTERED);
+    Ok(())
+}
+
 #[tokio::test(start_paused = true)]
 async fn candidates_and_schedulers_wait_without_a_span() -> anyhow::Result<()> {
     own_process!(Ok(()));

@@ -76,7 +76,7 @@ pub(crate) struct Acquisition<'a> {
     /// The lock was found taken, so the metrics count this acquisition as a waiter.
     is_blocked: bool,
     /// The `wait` span, which is open while the call counts as a waiter.
-    wait_span: Option<Box<Span>>,
+    wait_span: Option<WaitSpan>,
     /// When the call began, for the elapsed time in errors and logs.
     pub(super) started: Moment,
     /// This value must still clean up after the owner. Cleared when the owner leaves or its hold starts.
@@ -262,7 +262,7 @@ impl<'a> Acquisition<'a> {
     pub(crate) fn mark_blocked(&mut self) {
         if !std::mem::replace(&mut self.is_blocked, true) && !self.is_delegate {
             metrics::waiters_changed(&self.spec.class, 1);
-            self.wait_span = wait_span::open(self.spec);
+            self.wait_span = WaitSpan::open(self.spec);
             // One task often runs many calls of a semaphore, as with `join_all`, and they wait for each other.
             // `nested_permit` warns of those that are nested.
             let Spec { keys, share, .. } = &**self.spec;

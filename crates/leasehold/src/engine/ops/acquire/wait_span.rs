@@ -5,14 +5,27 @@ use tracing::{Span, info_span};
 
 use crate::engine::state::Spec;
 
-/// Opens the span, unless it is disabled. It is boxed to keep a waiter small.
+/// A span that shows the length of a wait. The call's events stay in the caller's span.
 ///
-/// The span is never entered. It only shows the length of the wait, and the call's events stay in the caller's span.
-pub(super) fn open(spec: &Spec) -> Option<Box<Span>> {
-    // Without a subscriber, the feature `log` of `tracing` would write a line for each wait.
-    if spec.is_standby || LevelFilter::current() < LevelFilter::INFO {
-        return None;
+/// It is entered briefly when it opens and when it closes. Some subscribers measure a span from its first entry, and others
+/// end it at its last exit.
+pub(super) struct WaitSpan(Box<Span>);
+
+impl WaitSpan {
+    /// Opens the span, unless it is disabled. It is boxed to keep a waiter small.
+    pub(super) fn open(spec: &Spec) -> Option<Self> {
+        // Without a subscriber, the feature `log` of `tracing` would write a line for each wait.
+        if spec.is_standby || LevelFilter::current() < LevelFilter::INFO {
+            return None;
+        }
+        let span = info_span!(target: "leasehold::wait", "wait", lock = spec.keys.full_name());
+        drop(span.enter());
+        (!span.is_disabled()).then(|| Self(Box::new(span)))
     }
-    let span = info_span!(target: "leasehold::wait", "wait", lock = spec.keys.full_name());
-    (!span.is_disabled()).then(|| Box::new(span))
+}
+
+impl Drop for WaitSpan {
+    fn drop(&mut self) {
+        drop(self.0.enter());
+    }
 }
