@@ -83,7 +83,7 @@ impl<'a> NestedWarning<'a> {
 
 async fn warn_later(context: &Context, keys: &Keys) {
     context.clock.sleep_until(context.now() + WARN_AFTER).await;
-    if context.table().holders.count_warning(keys, context.now()) {
+    if context.table().holders.warnings.count(keys, context.now()) {
         warn!(
             lock = keys.name(),
             "a call has waited {WARN_AFTER:?} for a permit inside work that holds a permit of the same semaphore; this \

@@ -3,16 +3,9 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
-use std::time::Duration;
 
+use super::warning_limit::LockWarningLimit;
 use crate::base::{Keys, Moment};
-
-/// A task may give its guards to other tasks and wait again, in a loop. That is correct and looks the same, so
-/// the warning is not repeated for one name within this time.
-pub(super) const WARN_INTERVAL: Duration = Duration::from_secs(60);
-
-/// The most names that are warned about within that time.
-pub(super) const MAX_WARNINGS: usize = 8;
 
 /// A hash of a lock's name and a task. A collision only causes a spurious warning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -32,8 +25,9 @@ impl HolderKey {
 pub(crate) struct Holders {
     /// A count is needed because a task can have several holds of one name, such as semaphore permits.
     counts: HashMap<HolderKey, u32>,
-    /// The locks that were warned about within `WARN_INTERVAL`, and when. It limits the rate of warnings.
-    recent_warnings: Vec<(Keys, Moment)>,
+    /// Limits the warnings about deadlocks. A task may give its guards to other tasks and wait again, in a loop. That is
+    /// correct and looks the same.
+    pub(crate) warnings: LockWarningLimit,
 }
 
 impl Holders {
@@ -53,20 +47,9 @@ impl Holders {
         }
     }
 
-    /// Returns `true`, and counts a warning, if the current task holds the lock that it is about to wait for. The
-    /// limits of [`count_warning`](Self::count_warning) apply.
+    /// Returns `true`, and counts a warning, if the current task holds the lock that it is about to wait for and the rate
+    /// limit allows it.
     pub(crate) fn should_warn(&mut self, keys: &Keys, now: Moment) -> bool {
-        self.counts.contains_key(&HolderKey::current(keys)) && self.count_warning(keys, now)
-    }
-
-    /// Returns `true`, and counts a warning, unless there were too many recent warnings or one for this lock.
-    pub(crate) fn count_warning(&mut self, keys: &Keys, now: Moment) -> bool {
-        self.recent_warnings.retain(|(_, at)| now.since(*at) < WARN_INTERVAL);
-        let warn = self.recent_warnings.len() < MAX_WARNINGS
-            && self.recent_warnings.iter().all(|(name, _)| name != keys);
-        if warn {
-            self.recent_warnings.push((keys.clone(), now));
-        }
-        warn
+        self.counts.contains_key(&HolderKey::current(keys)) && self.warnings.count(keys, now)
     }
 }

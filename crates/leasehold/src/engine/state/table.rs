@@ -14,6 +14,7 @@ use super::spawned::Lifecycle;
 use super::spec::Spec;
 use super::tracked::Tracked;
 use super::waitlist::Waitlist;
+use super::warning_limit::LockWarningLimit;
 use crate::backend::api::Renew;
 use crate::base::{Clock, LostReason, Moment, metrics};
 use crate::lease::{Schedule, Step};
@@ -75,6 +76,8 @@ pub(crate) struct Table {
     pub(crate) tracked: Tracked,
     /// Which task holds which lock. It is used to warn of a deadlock when a task waits for a lock that it holds.
     pub(crate) holders: Holders,
+    /// Limits the warnings about long waits, separately from those about deadlocks, which they must not use up.
+    pub(crate) long_wait_warnings: LockWarningLimit,
     /// When the renewal task wakes unless it is notified.
     renewal_wakeup: Moment,
     /// Decides which calls may still add an owner or start a hold.

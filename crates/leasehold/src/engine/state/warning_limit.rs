@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::base::Moment;
+use crate::base::{Keys, Moment};
 
-const INTERVAL: Duration = Duration::from_secs(60);
+pub(super) const INTERVAL: Duration = Duration::from_secs(60);
 
 /// Allows one warning per minute.
 #[derive(Debug, Default)]
@@ -29,6 +29,28 @@ impl WarningLimit {
         }
         self.next_warning = now + INTERVAL;
         Some(std::mem::take(&mut self.events))
+    }
+}
+
+/// Allows one warning per minute about each lock, for a few locks.
+#[derive(Default)]
+pub(crate) struct LockWarningLimit {
+    /// The locks that were warned about in the last minute, and when.
+    recent: Vec<(Keys, Moment)>,
+}
+
+impl LockWarningLimit {
+    pub(super) const MAX_LOCKS: usize = 8;
+
+    /// Returns `true`, and counts a warning, unless there were too many recent warnings or one for this lock.
+    pub(crate) fn count(&mut self, keys: &Keys, now: Moment) -> bool {
+        self.recent.retain(|(_, at)| now.since(*at) < INTERVAL);
+        let is_allowed =
+            self.recent.len() < Self::MAX_LOCKS && self.recent.iter().all(|(name, _)| name != keys);
+        if is_allowed {
+            self.recent.push((keys.clone(), now));
+        }
+        is_allowed
     }
 }
 

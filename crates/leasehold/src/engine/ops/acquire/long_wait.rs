@@ -14,7 +14,7 @@ pub(super) struct LongWait(Busy);
 impl LongWait {
     pub(super) fn take(acquisition: &Acquisition<'_>, table: &mut Table) -> Option<Self> {
         let Acquisition { context, spec, owner, started, .. } = *acquisition;
-        let may_warn = || table.holders.count_warning(&spec.keys, context.now());
+        let may_warn = || table.long_wait_warnings.count(&spec.keys, context.now());
         table.waitlist.take_long_wait(owner.count, started, may_warn).map(Self)
     }
 

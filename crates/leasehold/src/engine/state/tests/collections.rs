@@ -2,9 +2,10 @@
 
 use futures_util::FutureExt as _;
 
-use super::holders::{HolderKey, Holders, MAX_WARNINGS, WARN_INTERVAL};
+use super::holders::{HolderKey, Holders};
 use super::renewal_queue::{RenewalQueue, bucket_end};
 use super::tracked::{MAX_TRACKED, Tracked};
+use super::warning_limit::{INTERVAL, LockWarningLimit};
 use super::*;
 
 #[test]
@@ -17,8 +18,8 @@ fn deadlock_warnings_are_limited_per_name_and_in_total() {
     let mut warnings =
         |names: &[Keys], now| names.iter().filter(|name| holders.should_warn(name, now)).count();
     assert_eq!([warnings(&names[..2], at(0)), warnings(&names[..2], at(0))], [2, 0]);
-    assert_eq!(warnings(&names, at(0)), MAX_WARNINGS - 2);
-    assert_eq!(warnings(&names[..2], at(0) + WARN_INTERVAL), 2);
+    assert_eq!(warnings(&names, at(0)), LockWarningLimit::MAX_LOCKS - 2);
+    assert_eq!(warnings(&names[..2], at(0) + INTERVAL), 2);
 }
 
 #[test]

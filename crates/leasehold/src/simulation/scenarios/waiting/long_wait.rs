@@ -124,6 +124,18 @@ fn the_rate_limit_delays_warnings_but_loses_none() {
 }
 
 #[test]
+fn a_long_wait_does_not_use_up_the_warning_about_a_tasks_own_lock() {
+    Rig::run(async |rig| {
+        let _guard = hold(&rig.lock).await;
+        let _waiter = rig.spawn(&rig.lock);
+        sleep(DUE).await;
+        assert_eq!(warnings(), 1);
+        blocked_for(SECOND, rig.lock.acquire()).await;
+        assert_eq!(Trace::current().count("waiting for a lock that it acquired"), 1);
+    });
+}
+
+#[test]
 fn only_this_librarys_holder_of_an_exclusive_lock_is_reported() {
     Rig::run(async |rig| {
         let lock = |name| rig.client.lock(name).unwrap();
