@@ -52,6 +52,32 @@ async fn an_acquisition_fails_as_invalid_but_reentry_works() -> Result<(), Error
     std::thread::spawn(outside).join().unwrap()
 }
 
+#[tokio::test]
+async fn reads_fail_as_invalid() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let outside = move || {
+        for pattern in [None, Some("a*"), Some("a")] {
+            assert_refused(async { client.list(pattern).next().await.unwrap() });
+            assert_refused(async { client.list_jobs(pattern).next().await.unwrap() });
+        }
+        assert_refused(client.primaries());
+        assert_refused(client.inspect("a"));
+        assert_eq!(block_on(client.health()).error().map(Error::kind), Some(ErrorKind::Invalid));
+    };
+    std::thread::spawn(outside).join().unwrap();
+}
+
+#[tokio::test]
+async fn closing_releases_the_locks() -> Result<(), Error> {
+    let server = Server::start().await;
+    let closing = client(&server).await;
+    let _guard = acquire_free(&closing.lock("a")?).await;
+    std::thread::spawn(move || block_on(closing.close_within(SOON))).join().unwrap();
+    drop(client(&server).await.lock("a")?.no_wait().acquire().await?);
+    Ok(())
+}
+
 #[test]
 fn the_in_memory_store_refuses_only_calls_that_need_a_timer() -> Result<(), Error> {
     let store = Store::new();
@@ -62,6 +88,7 @@ fn the_in_memory_store_refuses_only_calls_that_need_a_timer() -> Result<(), Erro
         drop(block_on(lock.no_wait().acquire())?);
     }
     block_on(lock.run(async |_| ()))?.into_output()?;
+    assert!(block_on(client.list(None).next()).transpose()?.is_none());
     assert_limited_calls_are_refused(&client)?;
     store.disconnect_all();
     assert_refused(lock.acquire());

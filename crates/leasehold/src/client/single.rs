@@ -432,8 +432,10 @@ impl Client {
     ///
     /// This method is cancel safe.
     pub async fn primaries(&self) -> Result<Vec<ConnectionInfo>, Error> {
-        self.handles.driver.context.ensure_not_forked()?;
+        let context = &self.handles.driver.context;
+        context.ensure_not_forked()?;
         let Some(router) = &self.router else { return Ok(Vec::new()) };
+        context.ensure_runtime_for_requests()?;
         Ok(router.primaries().await?.into_iter().map(ConnectionInfo).collect())
     }
 }

@@ -146,15 +146,18 @@ impl Context {
     }
 
     /// Fails if the backend's requests would panic because the caller has no runtime.
-    pub(super) fn ensure_can_send(&self, keys: &Keys) -> Result<(), Error> {
+    pub(crate) fn ensure_runtime_for_requests(&self) -> Result<(), Error> {
         if !self.backend.needs_runtime() {
             return Ok(());
         }
-        ensure_runtime().map_err(|error| {
-            // A runtime would not help the caller of a closed client.
-            let error = if self.is_closing() { BackendError::closed().into() } else { error };
-            error.with_lock(keys.full_name())
-        })
+        // A runtime would not help the caller of a closed client.
+        ensure_runtime()
+            .map_err(|error| if self.is_closing() { BackendError::closed().into() } else { error })
+    }
+
+    /// Like [`ensure_runtime_for_requests`](Self::ensure_runtime_for_requests), but the error names the lock.
+    pub(super) fn ensure_can_send(&self, keys: &Keys) -> Result<(), Error> {
+        self.ensure_runtime_for_requests().map_err(|error| error.with_lock(keys.full_name()))
     }
 
     /// Returns `true` once `close` has been called.

@@ -1,8 +1,11 @@
 //! Starts a client's background tasks, and stops them when the client is closed or dropped.
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::runtime::Handle;
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::{AbortHandle, JoinHandle};
 use tokio_util::sync::CancellationToken;
@@ -140,6 +143,17 @@ async fn panicked(task: &'static str, run: impl Future<Output = ()>) -> bool {
 /// releasing the holds does not grant a lock to them. Spawned work can use the client until it ends, but it
 /// cannot acquire or wait in the last fifth of `within`.
 pub(crate) async fn close(driver: &Driver, within: Duration) {
+    let mut closing = pin!(close_in_runtime(driver, within));
+    poll_fn(|task| {
+        // Closing cannot report an error, so a caller without a runtime uses the timers of the client's tasks.
+        let is_missing = Handle::try_current().is_err_and(|error| error.is_missing_context());
+        let _runtime = is_missing.then(|| driver.background.runtime().enter());
+        closing.as_mut().poll(task)
+    })
+    .await;
+}
+
+async fn close_in_runtime(driver: &Driver, within: Duration) {
     let context = &driver.context;
     // A process that inherited the client through `fork` has none of its tasks, and the parent still uses the locks.
     if context.is_forked() {

@@ -7,7 +7,7 @@ use tokio::time::timeout;
 
 use crate::backend::api::{Backend, BackendError, Delivery};
 use crate::base::Keys;
-use crate::engine::context::Context;
+use crate::engine::context::{Context, ensure_runtime};
 use crate::types::{Error, Health};
 
 /// The most names that are tried to find one on each shard.
@@ -42,6 +42,7 @@ async fn read_shards(context: &Context, prefix: &str) -> Result<(Vec<Keys>, bool
     if !context.table().lifecycle.admits(context.spawned.has_current_task()) {
         return Err(BackendError::closed().into());
     }
+    ensure_runtime()?;
     let backend = &*context.backend;
     let limit = context.settings.command_timeout;
     let name = |number: usize| Keys::new(prefix, &format!("leasehold:health:{number}"));

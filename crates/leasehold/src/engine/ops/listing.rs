@@ -17,6 +17,7 @@ pub(crate) async fn describe(context: &Context, request: Describe<'_>) -> Result
     // No lock of this library can have this key, so there is no `Keys` value for `send_with_retries` and no pending
     // release to wait for. The key is read once.
     context.ensure_not_forked()?;
+    context.ensure_runtime_for_requests()?;
     let started = context.now();
     send().await.map_err(|error| annotate(context, error, context.backend.address(), started))
 }
@@ -24,6 +25,7 @@ pub(crate) async fn describe(context: &Context, request: Describe<'_>) -> Result
 /// Returns the servers that a scan must visit, each with the start of its scan.
 pub(crate) async fn servers(context: &Context) -> Result<Vec<(String, Position)>, Error> {
     context.ensure_not_forked()?;
+    context.ensure_runtime_for_requests()?;
     let started = context.now();
     context
         .backend
@@ -36,6 +38,7 @@ pub(crate) async fn servers(context: &Context) -> Result<Vec<(String, Position)>
 /// error is that of the scanned server.
 pub(crate) async fn scan(context: &Context, step: ScanStep<'_>) -> Result<(Page, Option<Error>), Error> {
     context.ensure_not_forked()?;
+    context.ensure_runtime_for_requests()?;
     let started = context.now();
     let annotate = |error| annotate(context, error, step.server, started);
     let mut page = context.backend.scan(step, context.settings.command_timeout).await.map_err(annotate)?;
