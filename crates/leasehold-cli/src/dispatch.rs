@@ -45,62 +45,52 @@ pub(crate) fn main() -> ExitCode {
 }
 
 fn dispatch(cli: &Cli, matches: &clap::ArgMatches) -> ExitResult {
+    let with_settings = |subcommand: &dyn Fn(&Settings) -> ExitResult| {
+        let settings = Settings::new(&cli.server, matches)?;
+        subcommand(&settings).map_err(|failure| settings.explain(failure))
+    };
     match &cli.command {
-        Command::Run(_) | Command::Cron(_) if !platform::CAN_RUN_JOBS => return Err(Failure::needs_linux()),
-        Command::Check(check) => return run::check(check),
-        Command::Completions { shell } => return generate::completions(*shell),
-        Command::Man { dir } => return generate::man(dir),
-        _ => {}
-    }
-    let settings = Settings::new(&cli.server, matches)?;
-    dispatch_with(&settings, &cli.command).map_err(|failure| settings.explain(failure))
-}
+        Command::Check(check) => run::check(check),
+        Command::Completions { shell } => generate::completions(*shell),
+        Command::Man { dir } => generate::man(dir),
 
-fn dispatch_with(settings: &Settings, command: &Command) -> ExitResult {
-    match command {
         // These fork first, and create their runtimes afterwards.
-        Command::Run(run) => run::run(settings, run),
-        Command::Cron(cron) => run::cron(settings, cron),
-        // Block signals before any thread starts, so that all threads inherit the mask.
-        Command::Wait(wait) => {
+        Command::Run(_) | Command::Cron(_) if !platform::CAN_RUN_JOBS => Err(Failure::needs_linux()),
+        Command::Run(run) => with_settings(&|settings| run::run(settings, run)),
+        Command::Cron(cron) => with_settings(&|settings| run::cron(settings, cron)),
+
+        // These block signals before any thread starts, so that all threads inherit the mask.
+        Command::Wait(wait) => with_settings(&|settings| {
             let blocked = platform::block_signals_for_waiting()?;
-            runtime()?.block_on(inspect::wait(settings, wait, blocked))
-        }
-        Command::Acquire(acquire) => {
+            block_on(inspect::wait(settings, wait, blocked))
+        }),
+        Command::Acquire(acquire) => with_settings(&|settings| {
             let blocked = platform::block_signals_for_waiting()?;
-            runtime()?.block_on(hold::acquire(settings, acquire, blocked))
-        }
-        Command::Top(top) => {
+            block_on(hold::acquire(settings, acquire, blocked))
+        }),
+        Command::Top(top) => with_settings(&|settings| {
             let blocked = platform::block_signals_for_top()?;
-            runtime()?.block_on(inspect::top(settings, top, blocked))
+            block_on(inspect::top(settings, top, blocked))
+        }),
+
+        Command::Jobs(jobs) => with_settings(&|settings| block_on(inspect::jobs(settings, jobs))),
+        Command::Retry(retry) => with_settings(&|settings| block_on(retry::retry(settings, retry))),
+        Command::Pause(pause) => with_settings(&|settings| block_on(pause::pause(settings, pause))),
+        Command::Resume { name } => with_settings(&|settings| block_on(pause::resume(settings, name))),
+        Command::List(list) => with_settings(&|settings| block_on(inspect::list(settings, list))),
+        Command::Show(show) => with_settings(&|settings| block_on(inspect::show(settings, show))),
+        Command::Watch(watch) => with_settings(&|settings| block_on(inspect::watch(settings, watch))),
+        Command::Renew(renew) => with_settings(&|settings| block_on(hold::renew(settings, renew))),
+        Command::Release(release) => with_settings(&|settings| block_on(hold::release(settings, release))),
+        Command::Stop(stop) => with_settings(&|settings| block_on(evict::stop(settings, stop))),
+        Command::ForceRelease(force) => {
+            with_settings(&|settings| block_on(evict::force_release(settings, force)))
         }
-        command => runtime()?.block_on(dispatch_async(settings, command)),
+        Command::Fence(fence) => with_settings(&|settings| block_on(fence::fence(settings, &fence.command))),
+        Command::Doctor(doctor) => with_settings(&|settings| block_on(doctor::doctor(settings, doctor))),
     }
 }
 
-async fn dispatch_async(settings: &Settings, command: &Command) -> ExitResult {
-    match command {
-        Command::Jobs(jobs) => inspect::jobs(settings, jobs).await,
-        Command::Retry(retry) => retry::retry(settings, retry).await,
-        Command::Pause(pause) => pause::pause(settings, pause).await,
-        Command::Resume { name } => pause::resume(settings, name).await,
-        Command::List(list) => inspect::list(settings, list).await,
-        Command::Show(show) => inspect::show(settings, show).await,
-        Command::Watch(watch) => inspect::watch(settings, watch).await,
-        Command::Renew(renew) => hold::renew(settings, renew).await,
-        Command::Release(release) => hold::release(settings, release).await,
-        Command::Stop(stop) => evict::stop(settings, stop).await,
-        Command::ForceRelease(force) => evict::force_release(settings, force).await,
-        Command::Fence(fence) => fence::fence(settings, &fence.command).await,
-        Command::Doctor(doctor) => doctor::doctor(settings, doctor).await,
-        // Handled in `dispatch`.
-        Command::Run(_)
-        | Command::Cron(_)
-        | Command::Check(_)
-        | Command::Wait(_)
-        | Command::Acquire(_)
-        | Command::Top(_)
-        | Command::Completions { .. }
-        | Command::Man { .. } => Ok(exit::OK),
-    }
+fn block_on(subcommand: impl Future<Output = ExitResult>) -> ExitResult {
+    runtime()?.block_on(subcommand)
 }
