@@ -22,4 +22,5 @@ mod smoke;
 mod spans;
 mod support;
 mod topology;
+mod upgrade_script;
 mod work;
