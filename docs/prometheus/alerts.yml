@@ -105,11 +105,16 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot renew its holds. Check its connection to the server.'
 
-      # To alert sooner for a class of requests, append `or leasehold_long_holds{over="1m", class="orders"} > 0`.
+      # To alert sooner for a class of requests, append
+      # `or last_over_time(leasehold_long_holds{over="1m", class="orders"}[5m]) > 0`.
       # To exclude a class that is held on purpose, write `{over="1h", class!="singleton"}`.
       # `Lock::metrics_class` sets the class.
+      #
+      # The range keeps the alert firing through a failed scrape. It also makes the alert outlast the hold by five minutes
+      # if the process restarts. With `metrics-tracing-context`, a hold's start and end can count in different series, so
+      # write `sum by (job, instance, class, over) (last_over_time(…)) > 0`.
       - alert: LeaseholdLongHold
-        expr: leasehold_long_holds{over="1h"} > 0
+        expr: last_over_time(leasehold_long_holds{over="1h"}[5m]) > 0
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} has held a lock for over {{ $labels.over }}. `leasehold list` shows which.'

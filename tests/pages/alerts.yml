@@ -269,3 +269,21 @@ tests:
           - exp_labels: { instance: stuck, over: 1h, severity: warning }
             exp_annotations: { summary: 'stuck has held a lock for over 1h. `leasehold list` shows which.' }
       - { eval_time: 3m, alertname: LeaseholdLongHold }
+
+  - name: the alert about a long hold lasts through a failed scrape, and ends with the hold or after a restart
+    interval: 1m
+    input_series:
+      - { series: 'leasehold_long_holds{instance="released",over="1h"}', values: 1 1 stale 1 0x6 }
+      - { series: 'leasehold_long_holds{instance="restarted",over="1h"}', values: 1 1 stale }
+    promql_expr_test:
+      - eval_time: 2m
+        expr: sum by (instance) (ALERTS{alertname="LeaseholdLongHold", alertstate="firing"})
+        exp_samples:
+          - { labels: '{instance="released"}', value: 1 }
+          - { labels: '{instance="restarted"}', value: 1 }
+      - eval_time: 4m
+        expr: sum by (instance) (ALERTS{alertname="LeaseholdLongHold", alertstate="firing"})
+        exp_samples:
+          - { labels: '{instance="restarted"}', value: 1 }
+    alert_rule_test:
+      - { eval_time: 7m, alertname: LeaseholdLongHold }
