@@ -3,7 +3,6 @@
 mod exclusion;
 mod fleet;
 mod hold_count;
-mod measure;
 mod set_nx;
 mod tokens;
 mod turns;

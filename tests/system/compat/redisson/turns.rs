@@ -16,9 +16,9 @@ const HOLD: Duration = ms(20);
 
 /// When each library has acquired the lock.
 #[derive(Default)]
-pub(super) struct Turns {
-    pub(super) rust: Vec<Instant>,
-    pub(super) java: Vec<Instant>,
+struct Turns {
+    rust: Vec<Instant>,
+    java: Vec<Instant>,
 }
 
 impl Turns {
@@ -32,12 +32,12 @@ impl Turns {
 
 /// Lets contenders, each with its own client, acquire one lock without a pause until `is_done`. Panics if that
 /// takes longer than [`TIMEOUT`].
-pub(super) async fn contend(
+async fn contend(
     fleet: &Fleet,
     (rust_count, java_count): (usize, usize),
     kind: JavaKind,
     is_done: impl Fn(&Turns) -> bool,
-) -> Turns {
+) {
     let name = format!("{kind:?}-{rust_count}-{java_count}");
     let rust = join_all((0..rust_count).map(|_| fleet.rust())).await;
     let java = join_all((0..java_count).map(|_| fleet.java())).await;
@@ -66,7 +66,6 @@ pub(super) async fn contend(
         _ = join_all(java) => {}
         () = eventually(&condition, TIMEOUT, async || is_done(&turns.borrow())) => {}
     }
-    turns.take()
 }
 
 async fn assert_alternation(setup: Setup, contenders: (usize, usize), kind: JavaKind) {

@@ -18,29 +18,21 @@ const WAKE_LIMIT: Duration = Duration::from_secs(20);
 /// Time for a new waiter's last attempt, which would find the lock free without a wake-up.
 const SETTLE: Duration = ms(200);
 
-/// Releases a leasehold lock, and returns how much later Java's waiter has it.
-pub(super) async fn wake_java(
-    fleet: &Fleet,
-    (rust, java): (&Client, &JavaClient),
-    kind: JavaKind,
-    name: &str,
-) -> Duration {
+/// Releases a leasehold lock, and checks that Java's waiter gets it.
+async fn wake_java(fleet: &Fleet, (rust, java): (&Client, &JavaClient), kind: JavaKind, name: &str) {
     let guard = acquire_free(&rust.lock(name).unwrap()).await;
     let waiter = fleet.java_lock(java, kind, name);
     let locked = waiter.lock();
     fleet.wait_for_java_waiter(name).await;
     sleep(SETTLE).await;
-    let start = Instant::now();
     let _outcome = guard.release().await.unwrap();
     let woken = timeout(WAKE_LIMIT, locked).await;
-    let delay = start.elapsed();
     assert!(woken.is_ok(), "{:?}: the {kind:?} waiter of {name} was not woken", fleet.jar);
     waiter.unlock().await.unwrap();
-    delay
 }
 
 /// Unlocks in Java, and returns how much later leasehold's waiter has the lock.
-pub(super) async fn wake_rust(
+async fn wake_rust(
     fleet: &Fleet,
     (rust, java): (&Client, &JavaClient),
     kind: JavaKind,
