@@ -52,7 +52,12 @@ async fn the_status_shows_a_shipped_order_a_busy_one_a_failure_and_an_outage() {
 
 #[tokio::test]
 async fn the_handler_logs_the_librarys_warnings_unless_rust_log_hides_them() {
-    for (filter, is_logged) in [("", true), ("error", false)] {
+    // The manual's filters for one target must keep the other targets' warnings.
+    let page = include_str!("../../../docs/reference/monitoring.md");
+    let advised: Vec<_> =
+        page.split('`').filter(|code| code.contains("leasehold::") && code.ends_with("=off")).collect();
+    assert_eq!(advised.len(), 2);
+    for (filter, is_logged) in [("", true), ("error", false), (advised[0], true), (advised[1], true)] {
         let mut setup = Setup::new().await;
         setup.set("RUST_LOG", filter);
         let service = setup.start(Program::Handlers);
