@@ -9,9 +9,13 @@ use leasehold::memory::Store;
 use leasehold::{Held, Schedule, Slot, blocking};
 use leasehold_tests::{Limited, own_process};
 use tokio::time::{sleep, timeout};
+use tracing::instrument::WithSubscriber as _;
+use tracing::level_filters::LevelFilter;
 use tracing::subscriber::DefaultGuard;
-use tracing::{Instrument as _, Level, info, info_span};
+use tracing::{Dispatch, Instrument as _, Level, dispatcher, info, info_span, span};
 use tracing_subscriber::fmt::format::FmtSpan;
+use tracing_subscriber::layer::{self, SubscriberExt as _};
+use tracing_subscriber::{Layer, Registry};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -186,6 +190,25 @@ async fn the_span_of_a_wait_is_entered_at_its_start_and_at_its_end() -> anyhow::
     drop(holder);
     let _guard = granted.await?;
     assert_eq!(log.take(), ENTERED);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cancelled_wait_exits_its_span_under_its_own_subscriber() -> anyhow::Result<()> {
+    static IS_OWN_AT_EXITS: Mutex<Vec<bool>> = Mutex::new(Vec::new());
+    struct Exits;
+    impl Layer<Registry> for Exits {
+        fn on_exit(&self, _: &span::Id, _: layer::Context<'_, Registry>) {
+            IS_OWN_AT_EXITS.lock().unwrap().push(dispatcher::get_default(Dispatch::is::<Self>));
+        }
+    }
+    own_process!(Ok(()));
+    let store = Store::new();
+    let _holder = store.client().lock("a")?.acquire().await?;
+    let lock = store.client().lock("a")?;
+    let subscriber = Registry::default().with(Exits).with(LevelFilter::INFO);
+    assert!(timeout(SECOND, lock.acquire().with_subscriber(subscriber)).await.is_err());
+    assert_eq!(*IS_OWN_AT_EXITS.lock().unwrap(), [true, true]);
     Ok(())
 }
 

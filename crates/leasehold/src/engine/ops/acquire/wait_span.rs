@@ -1,7 +1,7 @@
 //! The `tracing` span of a call that has to wait.
 
 use tracing::level_filters::LevelFilter;
-use tracing::{Span, info_span};
+use tracing::{Span, dispatcher, info_span};
 
 use crate::engine::state::Spec;
 
@@ -26,6 +26,8 @@ impl WaitSpan {
 
 impl Drop for WaitSpan {
     fn drop(&mut self) {
-        drop(self.0.enter());
+        // A cancelled call can be dropped under another subscriber. Before 0.3.21, `tracing-subscriber` would then exit one of
+        // that subscriber's spans instead.
+        self.0.with_subscriber(|(_, own)| dispatcher::with_default(own, || drop(self.0.enter())));
     }
 }
