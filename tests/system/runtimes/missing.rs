@@ -1,7 +1,10 @@
 //! Async calls that another executor polls, outside any tokio runtime.
 
+use std::future::pending;
+
+use futures_util::future::try_join;
 use leasehold::memory::Store;
-use leasehold::{Client, Error, ErrorKind, QuorumClient, Slot};
+use leasehold::{Client, Error, ErrorKind, QuorumClient, Schedule, Slot};
 use leasehold_testkit::Server;
 use leasehold_tests::{acquire_free, client};
 use pollster::block_on;
@@ -23,6 +26,8 @@ fn assert_limited_calls_are_refused(client: &Client) -> Result<(), Error> {
     assert_refused(lock.wait_until_free());
     assert_refused(lock.once(&Slot::named("today")?, async |_| Ok::<_, Error>(())));
     assert_refused(client.all(["a", "b"])?.max_wait(SOON).acquire());
+    let scheduler = client.lock("job")?.scheduler(Slot::cron(Schedule::new("@yearly", "UTC")?))?;
+    assert_refused(scheduler.keep_retrying().next(pending::<()>()));
     Ok(())
 }
 
@@ -45,6 +50,8 @@ async fn an_acquisition_fails_as_invalid_but_reentry_works() -> Result<(), Error
         assert_refused(client.semaphore("b", 2)?.acquire());
         assert_limited_calls_are_refused(&client)?;
         assert_eq!(block_on(guard.scope(lock.acquire()))?.token(), guard.token());
+        let first = lock.run(async |_| pending::<()>().await);
+        assert_refused(guard.scope(try_join(first, lock.run(async |_| ()))));
         leasehold::blocking::Client::from(client).close_within(SOON);
         assert_eq!(block_on(lock.inspect()).unwrap_err().kind(), ErrorKind::Closed);
         Ok(())

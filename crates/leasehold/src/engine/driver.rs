@@ -143,11 +143,12 @@ async fn panicked(task: &'static str, run: impl Future<Output = ()>) -> bool {
 /// releasing the holds does not grant a lock to them. Spawned work can use the client until it ends, but it
 /// cannot acquire or wait in the last fifth of `within`.
 pub(crate) async fn close(driver: &Driver, within: Duration) {
+    // Closing cannot report an error, so a caller without a runtime uses the timers of the background thread.
+    let lacks_runtime = Handle::try_current().is_err_and(|error| error.is_missing_context());
+    let thread = lacks_runtime.then(Background::start).and_then(Result::ok);
     let mut closing = pin!(close_in_runtime(driver, within));
     poll_fn(|task| {
-        // Closing cannot report an error, so a caller without a runtime uses the timers of the client's tasks.
-        let is_missing = Handle::try_current().is_err_and(|error| error.is_missing_context());
-        let _runtime = is_missing.then(|| driver.background.runtime().enter());
+        let _runtime = thread.as_ref().map(|thread| thread.runtime().enter());
         closing.as_mut().poll(task)
     })
     .await;

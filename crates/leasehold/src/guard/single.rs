@@ -158,6 +158,7 @@ impl Guard {
                 let busy = Busy { is_in_scope: true, ..Busy::new(Remaining::For(self.remaining()), None) };
                 Error::from_busy(busy.with_lock(self.lock()))
             }
+            NoTurn::NoRuntime(error) => error.clone(),
             NoTurn::WouldDeadlock => Error::invalid(
                 "waiting could deadlock, because the enclosing call has a smaller share and concurrent calls use \
                  the rest; request the larger share in the enclosing call",

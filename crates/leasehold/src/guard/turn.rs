@@ -12,7 +12,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tracing::warn;
 
 use crate::base::Kind;
-use crate::engine::Record;
+use crate::engine::{Record, ensure_runtime};
+use crate::types::Error;
 
 /// The size of a read-write lock's semaphores, and the largest turn. tokio allows this size on 32-bit targets too.
 const MAX_PERMITS: u32 = 1 << 28;
@@ -37,6 +38,8 @@ pub(super) enum NoTurn {
     Busy,
     /// The call needs more than its enclosing call has, and other calls use the rest.
     WouldDeadlock,
+    /// The call would have to wait, and has no runtime for its timers.
+    NoRuntime(Error),
 }
 
 impl Turn {
@@ -100,6 +103,10 @@ async fn acquire(
     if let Ok(permit) = semaphore.clone().try_acquire_many_owned(count) {
         return Ok(permit);
     }
+    if max_wait == Some(Duration::ZERO) {
+        return Err(NoTurn::Busy);
+    }
+    ensure_runtime().map_err(NoTurn::NoRuntime)?;
     let wait = async {
         let mut permit = pin!(semaphore.acquire_many_owned(count));
         if let Ok(permit) = tokio::time::timeout(WARN_AFTER, &mut permit).await {
@@ -114,7 +121,6 @@ async fn acquire(
     };
     let permit = match max_wait {
         None => wait.await.ok(),
-        Some(Duration::ZERO) => None,
         Some(limit) => tokio::time::timeout(limit, wait).await.ok().and_then(Result::ok),
     };
     permit.ok_or(NoTurn::Busy)

@@ -21,7 +21,7 @@ use super::once::SlotRun;
 use super::open_slot::OpenSlot;
 use super::read::SCHEDULE_LOG;
 use crate::base::{Kind, panic};
-use crate::engine::IfAbandoned;
+use crate::engine::{IfAbandoned, ensure_runtime};
 use crate::guard::{Guard, Held};
 use crate::job_records::{Once, Ran, Slot, SlotAttempt};
 use crate::primitives::{Lock, RwLock};
@@ -340,6 +340,8 @@ impl Scheduler {
         if error.kind() == ErrorKind::Closed || !(self.retries_all || may_pass(&error)) {
             return Err(error);
         }
+        // The delay needs a timer.
+        ensure_runtime()?;
         // Only the first error of an outage is logged.
         if self.delay.is_zero() {
             warn!(target: SCHEDULE_LOG, lock = self.planner.lock.name(), "the schedule is interrupted; retrying: {error}");
@@ -373,6 +375,7 @@ impl Scheduler {
             Step::Sleep(duration) => {
                 self.note_recovery();
                 if !duration.is_zero() {
+                    ensure_runtime()?;
                     sleep(duration).await;
                 }
                 Ok(None)
