@@ -29,7 +29,7 @@ pub(super) async fn probe(server: &Server, limit: Duration) -> Option<Answer> {
             match result {
                 Ok(_) => return Some(Answer::Accepted),
                 Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
-                    refusal = Some(Answer::Refused)
+                    refusal = Some(Answer::Refused);
                 }
                 // Errors such as "no route to host" do not come from the host.
                 Err(_) => {}

@@ -54,7 +54,7 @@ fn a_hold_survives_dropped_packets_for_half_its_lease() {
             let guard = hold(&f.lock(LEASE).await).await;
             until_renewed(&guard).await;
             sleep(until_renewed(&guard).await.saturating_sub(MOMENT)).await;
-            cut_off(&f, LEASE / 2 - MOMENT, OldConnections::StayDead).await;
+            cut_off(&f, (LEASE / 2).saturating_sub(MOMENT), OldConnections::StayDead).await;
             sleep(LEASE / 2).await;
             release(guard).await;
         });

@@ -20,7 +20,7 @@ impl Failure {
             Self::Killed => f.kill(0),
             Self::Suspended => f.freeze(0..1, true),
             Self::Vanished => {
-                f.world.network().drop_packets((Host::Server(0), None), OldConnections::StayDead)
+                f.world.network().drop_packets((Host::Server(0), None), OldConnections::StayDead);
             }
         }
     }
