@@ -206,7 +206,8 @@ async fn a_call_beside_the_work_or_under_a_guard_does_not_reenter() {
     let server = Server::start().await;
     let client = reentrant_client(&server).await;
     let lock = client.lock("a").unwrap();
-    let (started, finish) = (CancellationToken::new(), CancellationToken::new());
+    let started = CancellationToken::new();
+    let finish = CancellationToken::new();
     let work = lock.run(async |_| {
         let other_task = tokio::spawn(reenters(Kind::Lock, client.clone()));
         assert!(!other_task.await.unwrap());
@@ -290,10 +291,13 @@ async fn spawned_work_of_another_lock_keeps_the_outer_lock_and_reenters_it() {
     let rival = client(&server).await.lock("a").unwrap();
     for reentry in Reentry::ALL {
         let client = reentry.client(&server).await;
-        let (started, resume) = (CancellationToken::new(), CancellationToken::new());
+        let started = CancellationToken::new();
+        let resume = CancellationToken::new();
         let (sender, has_reentered) = oneshot::channel();
         let work = {
-            let (client, started, resume) = (client.clone(), started.clone(), resume.clone());
+            let client = client.clone();
+            let started = started.clone();
+            let resume = resume.clone();
             async move |_| {
                 started.cancel();
                 resume.cancelled().await;
@@ -318,12 +322,14 @@ async fn losing_the_outer_lock_drops_spawned_work_only_in_an_explicit_scope() {
     let operator = client(&server).await.lock("a").unwrap();
     for reentry in Reentry::ALL {
         let client = reentry.client(&server).await;
-        let (outer, inner) = (client.lock("a").unwrap(), client.lock("b").unwrap());
+        let outer = client.lock("a").unwrap();
+        let inner = client.lock("b").unwrap();
         let (send_start, started) = oneshot::channel();
         let (send_end, ended) = oneshot::channel();
         let resume = CancellationToken::new();
         let work = {
-            let (outer, resume) = (outer.clone(), resume.clone());
+            let outer = outer.clone();
+            let resume = resume.clone();
             async move |held: Held| {
                 resume.cancelled().await;
                 send_end.send((held.is_held(), outer.acquire().await.unwrap_err().lost_reason())).unwrap();

@@ -94,7 +94,8 @@ impl Service {
     }
 
     async fn check_rejections(&self) {
-        let (former, current) = (self.next_token(42).await, self.next_token(42).await);
+        let former = self.next_token(42).await;
+        let current = self.next_token(42).await;
         assert_eq!(self.put(42, &current, "new").await, 204);
         assert_eq!(self.put(42, &former, "stale").await, 412);
         assert_eq!(self.put(43, &current, "misplaced").await, 400);
