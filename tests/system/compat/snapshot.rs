@@ -30,7 +30,7 @@ const RELEASES: &[(&str, &str)] = &[
     ("0.6.0", "852d86acac94d4ff920788a6c0d4df88f4b79ba2"),
     // Commit be26b0b9.
     ("0.7.0", "fab6d600773147f2a4d69ae803e1193f3a9ef195"),
-    // Commit e91d052c. The releases 0.9.0 to 0.13.0 have the same scripts and records.
+    // Commit e91d052c. The releases 0.9.0 to 0.13.1 have the same scripts and records.
     ("0.8.0", "6d53958a875d65c4fc344011e6708d60ae35944b"),
 ];
 

@@ -39,6 +39,7 @@ const RELEASES: &[(&str, &str, &[&str])] = &[
     ("0.11.0", "5f8fdf17dfd21b1bb2e554321ce6f61432062230", released::v0_11_0::FEATURES),
     ("0.12.0", "361efeea01a49a67a07c9fe42278f1a91fcdce85", released::v0_12_0::FEATURES),
     ("0.13.0", "e17442ea7fb85783f41afcf6a0f9dcf4dcf41dae", released::v0_13_0::FEATURES),
+    ("0.13.1", "80427e0a7b45a52cb8bf90ce1761ffc18717d81f", released::v0_13_1::FEATURES),
 ];
 
 #[test]
