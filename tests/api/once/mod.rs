@@ -5,6 +5,7 @@ mod calendar;
 mod failure_levels;
 mod faults;
 mod jobs;
+mod nested;
 mod periods;
 mod scheduler;
 mod slots;

@@ -1,6 +1,7 @@
 //! Calls that are dropped during their work.
 
 use std::future::pending;
+use std::panic::AssertUnwindSafe;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::sync::{Arc, mpsc};
@@ -178,15 +179,76 @@ async fn dropped_call_cancels_the_token_when_its_nested_spawned_work_has_ended()
 }
 
 #[tokio::test(start_paused = true)]
-async fn dropped_inner_call_cancels_nothing_while_the_outer_work_continues() {
-    let lock = Store::new().client().lock("a").unwrap();
+async fn dropped_inner_call_cancels_the_token_only_when_the_outer_work_has_ended() {
+    let (client, rival) = client_and_rival();
+    let lock = client.lock("a").unwrap();
+    let token = OnceLock::new();
     let outer = async |held: Held| {
-        assert!(timeout(SECOND, held.scope(lock.run(|_| pending::<()>()))).await.is_err());
+        assert!(timeout(SECOND, held.scope(lock.run(|held| hang(&token, held)))).await.is_err());
         sleep(ms(10)).await;
-        assert!(held.is_held());
-        held.cancellation_token()
+        assert!(held.is_held() && !held.cancellation_token().is_cancelled());
     };
-    assert!(!lock.run(outer).await.unwrap().into_output().unwrap().is_cancelled());
+    let next_holder = async {
+        sleep(SECOND).await;
+        rival.run(async |_| token.get().unwrap().is_cancelled()).await.unwrap().output
+    };
+    let (done, was_cancelled) = tokio::join!(Box::pin(lock.run(outer)), Box::pin(next_holder));
+    done.unwrap().into_output().unwrap();
+    assert!(was_cancelled);
+}
+
+type NestedCall = for<'a> fn(&'a Store, &'a Client) -> LocalBoxFuture<'a, ()>;
+
+/// Each way in which nested work under the lock `a` can end without completing, while the hold continues.
+fn nested_failures() -> [(&'static str, NestedCall); 4] {
+    async fn fail() -> Result<(), String> {
+        sleep(ms(1)).await;
+        panic!("out of stock");
+    }
+    [
+        ("a panic", |_, client| {
+            let call = async { client.lock("a").unwrap().run(|_| fail()).await };
+            AssertUnwindSafe(call).catch_unwind().map(drop).boxed_local()
+        }),
+        ("a panic in spawned work", |_, client| {
+            let call = async { client.lock("a").unwrap().run_spawned(|_| fail()).await };
+            AssertUnwindSafe(call).catch_unwind().map(drop).boxed_local()
+        }),
+        ("a panic in scheduled work", |_, client| {
+            let slot = Slot::cron(Schedule::new("* * * * * *", "UTC").unwrap());
+            let scheduler = client.lock("a").unwrap().scheduler(slot).unwrap();
+            scheduler.run(sleep(SECOND * 3), |_, _| fail()).map(drop).boxed_local()
+        }),
+        ("the loss of another lock in the scope of spawned work", |store, client| {
+            let call = async {
+                let other = client.lock("b").unwrap().acquire().await.unwrap();
+                assert!(store.delete("b"));
+                let lock = client.lock("a").unwrap();
+                other.scope(lock.run_spawned(|_| pending::<()>())).await.unwrap_err();
+            };
+            call.boxed_local()
+        }),
+    ]
+}
+
+#[tokio::test(start_paused = true)]
+async fn nested_work_that_has_not_completed_cancels_the_token_at_a_release_or_hand_off() {
+    for (name, fail) in nested_failures() {
+        for hands_off in [false, true] {
+            let store = Store::new();
+            let client = store.client();
+            let guard = client.lock("a").unwrap().acquire().await.unwrap();
+            let token = guard.cancellation_token();
+            guard.scope(fail(&store, &client)).await;
+            assert!(!token.is_cancelled(), "{name}");
+            if hands_off {
+                drop(guard.hand_off().unwrap());
+            } else {
+                guard.release().await.unwrap().into_result().unwrap();
+            }
+            assert!(token.is_cancelled(), "{name}, hand-off: {hands_off}");
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,20 +4,51 @@
 
 mod abandoned;
 mod closing;
+mod detached;
 mod ended;
+mod joined;
+mod programs;
 mod scope;
 mod spawned;
 
 use std::time::Duration;
 
 use leasehold::memory::Store;
-use leasehold::{Client, Lock};
+use leasehold::{Client, Held, Lock};
 use tokio::time::{Instant, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);
 
 /// The default lease.
 const LEASE: Duration = Duration::from_secs(30);
+
+const DETACHED_WORK_WARNING: &str = "stopped waiting for a call of `run_spawned`";
+
+/// What lets work re-enter its hold.
+#[derive(Debug, Clone, Copy)]
+enum Reentry {
+    Option,
+    Scope,
+}
+
+impl Reentry {
+    const ALL: [Self; 2] = [Self::Option, Self::Scope];
+
+    async fn client(self, store: &Store) -> Client {
+        match self {
+            Self::Option => store.builder().reentrant().connect().await.unwrap(),
+            Self::Scope => store.client(),
+        }
+    }
+
+    /// Runs a part of the work under `held`, so that it can re-enter that hold.
+    async fn around<F: Future>(self, held: &Held, work: F) -> F::Output {
+        match self {
+            Self::Option => work.await,
+            Self::Scope => held.scope(work).await,
+        }
+    }
+}
 
 /// Returns a client, and another client's handle to the lock `a`.
 fn client_and_rival() -> (Client, Lock) {

@@ -2,7 +2,7 @@
 
 use std::process::Stdio;
 
-use leasehold::Slot;
+use leasehold::{CancellationToken, Schedule, Slot};
 use leasehold_testkit::Server;
 use tokio::io::AsyncWriteExt as _;
 
@@ -61,6 +61,36 @@ async fn exits_with_1_until_the_failed_and_overdue_jobs_are_gone() {
     assert_eq!(jobs(server, &["--forget", "late"]).await.code, Some(1));
     let rest = jobs(server, &["--json"]).await;
     assert_eq!((rest.code, rest.names()), (Some(0), vec!["good".to_owned()]));
+}
+
+#[tokio::test]
+async fn a_nested_success_does_not_hide_the_failures_and_crashes_of_its_job() {
+    let Some(calendar) = Calendar::start().await else { return };
+    let lock = client(&calendar.server).await.lock("report").unwrap();
+    let nightly = Slot::cron(Schedule::new("0 2 * * *", "UTC").unwrap()).attempts(1).unwrap();
+    for (day, crashes) in [(1, false), (2, true), (3, false)] {
+        calendar.set(&format!("2027-03-0{day}T02:00:00Z")).await;
+        let crash = CancellationToken::new();
+        let work = async |held: leasehold::Held| {
+            let customer = Slot::named(&format!("customer {day}")).unwrap();
+            let nested = Box::pin(lock.once(&customer, async |_| Ok::<_, leasehold::Error>(())));
+            assert_eq!(held.scope(nested).await.unwrap().into_result().unwrap(), Some(()));
+            if crashes {
+                crash.cancel();
+                std::future::pending::<()>().await;
+            }
+            Err::<(), _>("no disk")
+        };
+        crash.run_until_cancelled(Box::pin(lock.once(&nightly, work))).await.transpose().unwrap();
+        lock.wait_until_free().await.unwrap();
+
+        assert_eq!(jobs(&calendar.server, &[]).await.code, Some(1), "day {day}");
+        let job = calendar.job("report").await;
+        assert!(
+            job["state"] == "failed" && job["lost_runs"] == day && job["last_success"].is_null(),
+            "{job}"
+        );
+    }
 }
 
 #[tokio::test]

@@ -151,7 +151,7 @@ impl Held {
         get fn remaining() -> Duration;
         /// Returns the current state of the hold.
         get fn state() -> HoldState;
-        /// Returns a token that is cancelled when the hold is lost or its work panics.
+        /// Returns a token that is cancelled when the hold is lost, or ends after work under it has panicked.
         get fn cancellation_token() -> CancellationToken;
         /// Returns the number if this is a numbered permit.
         get fn permit_number() -> Option<u32>;

@@ -28,7 +28,7 @@ pub(crate) struct Settings {
     pub(crate) backoff: Backoff,
     /// The smallest safety margin that is subtracted from a deadline.
     pub(crate) margin: Duration,
-    /// Whether work runs in the scope of its own locks. Only guards read this.
+    /// Whether work runs in the scope of its own locks.
     pub(crate) is_reentrant: bool,
 }
 
@@ -65,6 +65,8 @@ pub(crate) struct Context {
     pub(super) lateness: Mutex<Lateness>,
     /// Limits how often the client warns that a call was dropped while the user's code ran under its hold.
     pub(super) abandoned_work: Mutex<WarningLimit>,
+    /// Limits how often the client warns that work continues beside the spawned work that it has started.
+    pub(super) detached_work: Mutex<WarningLimit>,
     /// Limits how often the client warns that it has given up a background release.
     pub(super) failed_releases: Mutex<WarningLimit>,
     /// Limits how often the client warns that a waiting call retries because the server is unavailable.
@@ -114,6 +116,7 @@ impl Context {
             watches: Mutex::default(),
             lateness: Mutex::default(),
             abandoned_work: Mutex::default(),
+            detached_work: Mutex::default(),
             failed_releases: Mutex::default(),
             outage_retries: Mutex::default(),
             lease_retries: Mutex::default(),
@@ -158,6 +161,11 @@ impl Context {
     /// Like [`ensure_runtime_for_requests`](Self::ensure_runtime_for_requests), but the error names the lock.
     pub(super) fn ensure_can_send(&self, keys: &Keys) -> Result<(), Error> {
         self.ensure_runtime_for_requests().map_err(|error| error.with_lock(keys.full_name()))
+    }
+
+    /// Returns whether work under this lock re-enters it without an explicit scope.
+    pub(crate) fn reenters_automatically(&self, keys: &Keys) -> bool {
+        self.settings.is_reentrant && !keys.kind().has_permits()
     }
 
     /// Returns `true` once `close` has been called.

@@ -20,7 +20,7 @@ mod tasks;
 pub(crate) use context::{Settings, ensure_runtime};
 pub(crate) use driver::{Driver, close};
 pub(crate) use events::loss::{ensure_held, hold_state, lose};
-pub(crate) use events::work::{end_work, lease_of, move_to_current_task};
+pub(crate) use events::work::{end_work, lease_of, move_to_current_task, report_detached};
 pub(crate) use ops::acquire::acquisition::Acquired;
 pub(crate) use ops::acquire::busy::MAX_AGE_OF_BUSY;
 pub(crate) use ops::acquire::pass::pass;
@@ -42,5 +42,5 @@ pub(crate) use ops::time_limit::{Patience, TimeLimit};
 pub(crate) use ops::watch::{Watcher, observe};
 #[cfg(feature = "blocking")]
 pub(crate) use shutdown::SHUTDOWN_WAIT;
-pub(crate) use state::{IfAbandoned, Record, SpawnedTasks, Spec, WorkKind};
+pub(crate) use state::{IfAbandoned, Record, RunningAttempt, SpawnedTasks, Spec, WorkKind};
 pub(crate) use tasks::leader_value::LeaderValue;

@@ -127,9 +127,11 @@ impl Held {
 
     /// Returns a token that is cancelled when work under the hold must stop. Give it to the work's tasks and threads.
     ///
-    /// It is cancelled when the hold is lost. It is also cancelled, before the release is sent, when the hold ends
-    /// because its work has panicked or the call that runs the work was dropped. Such calls are `run`, `once`, and the
-    /// loops of elections and schedulers.
+    /// It is cancelled when the hold is lost. If any work under the hold has panicked or was dropped, it is also cancelled
+    /// when the hold ends, before the release is sent. Dropping a call of `run` or `once`, or the loop of an election or
+    /// scheduler, drops its work. Dropping a call of `run_spawned` does not.
+    ///
+    /// Nested calls share the token of their hold, so one that is dropped cancels nothing while the enclosing work continues.
     ///
     /// No other release cancels it. To wait for any end of the hold, use [`ended`](Self::ended).
     #[must_use]

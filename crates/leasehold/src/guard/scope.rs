@@ -21,15 +21,27 @@ thread_local! {
     static CURRENT: RefCell<ManuallyDrop<Scope>> = const { RefCell::new(ManuallyDrop::new(Scope(Vec::new()))) };
 }
 
-/// The holds that some work re-enters, innermost last.
+/// The holds of some work and of the work that encloses it, innermost last.
 #[derive(Clone)]
 pub(crate) struct Scope(Vec<Entry>);
 
 #[derive(Clone)]
 struct Entry {
     held: Held,
-    /// The option `reentrant` has added the hold, and not the user.
-    is_automatic: bool,
+    reentry: Reentry,
+    /// The work under this hold is being dropped, so it does not continue.
+    is_dropped: bool,
+}
+
+/// Whether calls in the scope re-enter a hold, and why.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reentry {
+    /// The user has opened a scope for the hold.
+    Explicit,
+    /// The client has the option `reentrant`.
+    Automatic,
+    /// Calls wait for the lock. The entry only shows that work is running under the hold.
+    Off,
 }
 
 /// # Nested calls
@@ -84,33 +96,54 @@ impl Scope {
         CURRENT.with_borrow(|scope| Self::clone(scope))
     }
 
-    /// Returns the current scope, extended by `holds` for the user.
-    pub(crate) fn with(holds: &[Held]) -> Self {
+    /// Returns the scope that a task of `run_spawned` inherits, which has only the holds that it keeps.
+    pub(super) fn for_spawned_work() -> Self {
         let mut scope = Self::current();
-        scope.0.extend(holds.iter().map(|held| Entry { held: innermost_view(held), is_automatic: false }));
+        scope.0.retain(|entry| entry.reentry != Reentry::Off);
         scope
     }
 
-    /// Adds the hold of a guard whose work is about to run, if that work re-enters it.
+    /// Returns the current scope, extended by `holds` for the user.
+    pub(crate) fn with(holds: &[Held]) -> Self {
+        let mut scope = Self::current();
+        for held in holds {
+            scope.add(innermost_view(held), Reentry::Explicit);
+        }
+        scope
+    }
+
+    /// Adds the hold of a guard whose work is about to run.
     pub(super) fn add_for_work(&mut self, held: &Held, has_turn: bool) {
-        let is_automatic =
-            held.driver.context.settings.is_reentrant && !held.record.keys.kind().has_permits();
-        if has_turn {
+        let is_automatic = held.driver.context.reenters_automatically(&held.record.keys);
+        match (has_turn, is_automatic) {
             // The calls in the work take their turns within this guard's.
-            self.0.push(Entry { held: held.clone(), is_automatic });
-        } else if is_automatic {
+            (true, true) => self.add(held.clone(), Reentry::Automatic),
+            (true, false) => self.add(held.clone(), Reentry::Explicit),
             // A guard from `acquire_as` has no turn, and must not hide the turn of an enclosing call.
-            self.0.push(Entry { held: innermost_view(held), is_automatic });
+            (false, true) => self.add(innermost_view(held), Reentry::Automatic),
+            (false, false) => self.add(held.clone(), Reentry::Off),
         }
     }
 
-    pub(super) fn holds(&self) -> impl Iterator<Item = &Held> {
-        self.0.iter().map(|entry| &entry.held)
+    fn add(&mut self, held: Held, reentry: Reentry) {
+        self.0.push(Entry { held, reentry, is_dropped: false });
+    }
+
+    /// Returns the holds that calls in this scope re-enter.
+    pub(super) fn holds(&self) -> impl DoubleEndedIterator<Item = &Held> {
+        self.0.iter().filter(|entry| entry.reentry != Reentry::Off).map(|entry| &entry.held)
     }
 
     /// Returns the holds for which the user has opened a scope.
     pub(super) fn into_explicit_holds(self) -> impl Iterator<Item = Held> {
-        self.0.into_iter().filter(|entry| !entry.is_automatic).map(|entry| entry.held)
+        self.0.into_iter().filter(|entry| entry.reentry == Reentry::Explicit).map(|entry| entry.held)
+    }
+
+    /// Records that the work of this scope is being dropped. Only the work that drops it continues.
+    fn mark_dropped(&mut self) {
+        for entry in &mut self.0 {
+            entry.is_dropped = !is_work_running(&entry.held);
+        }
     }
 
     /// Makes this the current scope while `work` runs.
@@ -150,6 +183,7 @@ pin_project! {
     impl<F> PinnedDrop for Scoped<F> {
         fn drop(this: Pin<&mut Self>) {
             let mut this = this.project();
+            this.scope.mark_dropped();
             this.scope.enter(|| this.work.set(None));
         }
     }
@@ -178,7 +212,11 @@ pub(super) fn innermost_view(held: &Held) -> Held {
 }
 
 fn innermost(matches: impl Fn(&Held) -> bool) -> Option<Held> {
-    CURRENT.with_borrow(|scope| {
-        scope.0.iter().rev().map(|entry| &entry.held).find(|held| matches(held)).cloned()
-    })
+    CURRENT.with_borrow(|scope| scope.holds().rev().find(|held| matches(held)).cloned())
+}
+
+/// Returns whether this thread is running or polling work under `held`. Work that it is dropping does not count.
+pub(super) fn is_work_running(held: &Held) -> bool {
+    let is_running = |entry: &Entry| !entry.is_dropped && Arc::ptr_eq(&entry.held.record, &held.record);
+    CURRENT.with_borrow(|scope| scope.0.iter().any(is_running))
 }

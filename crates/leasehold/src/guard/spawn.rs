@@ -15,7 +15,7 @@ use tracing::{Instrument as _, Span, error, warn};
 
 use super::held::Held;
 use super::multi::AllHeld;
-use super::scope::Scope;
+use super::scope::{self, Scope};
 use super::single::Guard;
 use super::turn::Turn;
 use super::work::{Executing, while_held};
@@ -34,17 +34,13 @@ pub(super) async fn spawn<T: Send + 'static>(
     let Ok(runtime) = Handle::try_current() else {
         return Err(Error::invalid("`run_spawned` must be called on a tokio runtime").with_lock(&lock));
     };
-    let scope = Scope::current();
+    let scope = Scope::for_spawned_work();
     let enclosing = Enclosing::keep(&scope, &holds);
     // The work counts from now, so that a client that closes before the task starts does not interrupt it.
     let executing = Executing::begin(holds.clone(), WorkKind::Spawned, None);
 
-    let drivers: Vec<_> = holds
-        .iter()
-        .chain(scope.holds())
-        .filter(|held| held.is_held())
-        .map(|held| held.driver.clone())
-        .collect();
+    let kept_holds: Vec<_> =
+        holds.iter().chain(scope.holds().rev()).filter(|held| held.is_held()).cloned().collect();
     let run = run.map(|done| {
         let Done { output, stopped, lock, release } = done?;
         Ok(Done { output: output?, stopped, lock, release })
@@ -66,15 +62,38 @@ pub(super) async fn spawn<T: Send + 'static>(
         // If the caller has gone, this drops the report.
         drop(send_report.send(report));
     };
-    let task = SpawnedTasks::track(drivers.iter().map(|driver| &driver.context.spawned), task);
+    let task = SpawnedTasks::track(kept_holds.iter().map(|held| &held.driver.context.spawned), task);
 
     driver.background.spawn_work(&runtime, task.in_current_span());
-    match receive_report.await.ok().and_then(|mut report| report.result.take()) {
+    let mut call = PendingCall { receive_report, kept_holds };
+    match (&mut call.receive_report).await.ok().and_then(|mut report| report.result.take()) {
         Some(Ok(result)) => result,
         Some(Err(panic)) => resume_unwind(panic),
         None => {
             let message = "the runtime shut down before the work completed";
             Err(Error::new(ErrorKind::Closed, message).with_lock(&lock).with_may_have_run(true))
+        }
+    }
+}
+
+/// A call that is waiting for its task. If it is dropped by work that continues under a lock of that task, it logs a warning.
+struct PendingCall<T> {
+    receive_report: oneshot::Receiver<Report<T>>,
+    /// The task's own holds, followed by those of its scope from the innermost.
+    kept_holds: Vec<Held>,
+}
+
+impl<T> Drop for PendingCall<T> {
+    fn drop(&mut self) {
+        let is_task_running = self.receive_report.is_empty() && !self.receive_report.is_terminated();
+        // Work that panics drops its calls while it is still being polled, but it does not continue.
+        if !is_task_running || thread::panicking() {
+            return;
+        }
+        if let Some(held) = self.kept_holds.iter().find(|held| scope::is_work_running(held) && held.is_held())
+        {
+            // A `tracing` subscriber may panic.
+            panic::contain("drop", || engine::report_detached(&held.driver.context, &held.record));
         }
     }
 }
@@ -95,8 +114,15 @@ pub(super) async fn while_scope_is_held<T>(
     let scope = AllHeld(scope);
     let result = while_held(Pin::new(&mut work), || scope.state(), scope.ended()).await;
     result.map_err(|reason| {
-        // The work's helpers must stop before its own locks are released. A hold that it has re-entered has other users.
-        own.iter().filter(|held| !is_reentered(held)).for_each(|held| held.cancellation_token().cancel());
+        // The work's helpers must stop before its own locks are released. A hold that it has re-entered has other users,
+        // so its token is cancelled only when it ends.
+        for held in &own {
+            if is_reentered(held) {
+                held.record.abandon_work(IfAbandoned::Release);
+            } else {
+                held.cancellation_token().cancel();
+            }
+        }
         Error::lost(reason).with_lock(scope.name_for_error())
     })
 }

@@ -50,9 +50,8 @@ impl Drop for Executing {
             abandoned = abandoned.map(|_| IfAbandoned::Release);
         }
         for Held { driver, record, .. } in &self.holds {
-            if abandoned.is_some() {
-                let mut usage = record.usage();
-                usage.abandoned = usage.abandoned.max(abandoned);
+            if let Some(effect) = abandoned {
+                record.abandon_work(effect);
             }
             engine::end_work(&driver.context, record, self.kind);
         }

@@ -33,6 +33,9 @@ pub struct SlotAttempt {
     pub(crate) missed: Option<Missed>,
     pub(crate) retry: Retry,
     pub(crate) by_loop: bool,
+    /// The attempt has started during another one under the same hold, and writes only the records of its slot. This is not
+    /// stored.
+    pub(crate) is_nested: bool,
 }
 
 /// What follows if an attempt fails.

@@ -37,6 +37,9 @@ impl OpenSlot {
     ///
     /// `held` is a hold of the lock, or the write side of a [`RwLock`](crate::RwLock) with the same name.
     ///
+    /// The attempt runs until its result is recorded, or this value and its clones are dropped. Other attempts under the same
+    /// hold are [nested](crate::Lock::once#nested-attempts) meanwhile.
+    ///
     /// Only a primary answers, and the replicas that the client requires have the attempt when this returns. Temporary
     /// failures are retried for as long as the hold lasts.
     ///
@@ -64,8 +67,8 @@ impl OpenSlot {
         }
         let slot = self.slot();
         let missed = reconciled.get().and_then(|(_, missed)| *missed);
-        let op =
-            SlotOp::Start { slot, worker: self.worker(record), id: *id, deadline: self.deadline(), missed };
+        let worker = self.worker(record);
+        let op = SlotOp::Start { slot, worker, id: *id, deadline: self.deadline(), missed };
         // `started` is used only to report the elapsed time in an error.
         let started = context.now();
         let mut records = engine::slot_request_while_held(context, record, op).await?;
@@ -77,8 +80,12 @@ impl OpenSlot {
         if let Some(mut attempt) = records.attempts.running.take_if(is_own) {
             // The reply may have arrived after the hold's deadline, and the work must not start without the lock.
             engine::ensure_held(context, record)?;
-            // The job's record is used only for the reports below, and the default has nothing to report.
-            let job = records.job.unwrap_or_default();
+            attempt.is_nested = worker.is_nested;
+            let running = record.usage().attempts.insert(&attempt);
+            *self.0.running.lock() = Some(running);
+            // The job's record is used only for the reports below, and the default has nothing to report. The enclosing
+            // attempt has made them for a nested one.
+            let job = records.job.filter(|_| !attempt.is_nested).unwrap_or_default();
             // Several instances can find the same missed occurrences, which should be reported once. Only the slot's
             // first attempt reports them. The server has not recorded them if some have started after all, and they are
             // then not reported.
@@ -170,6 +177,8 @@ impl OpenSlot {
         held.progress();
         let record = self.hold(held)?;
         let op = SlotOp::Succeed { slot, worker: self.worker(record) };
+        // The attempt stops running when this call ends.
+        let _running = self.0.running.lock().take();
         // Set before the request. If the request fails or is cancelled, a scheduler records this failure later. If the
         // success did reach the server, the slot stays closed despite that.
         if let Some((failure, _)) = &mut *self.0.unrecorded.lock() {
@@ -207,6 +216,7 @@ impl OpenSlot {
             missed: None,
             retry: Retry::After(Duration::ZERO),
             by_loop: false,
+            is_nested: false,
         }
     }
 
@@ -234,6 +244,8 @@ impl OpenSlot {
         if (attempt.id, &attempt.slot) != (*id, &slot.id) {
             return Err(lock.invalid("the attempt did not start from this slot".to_owned()));
         }
+        // The attempt stops running when this call ends.
+        let _running = self.0.running.lock().take();
         let mut failure =
             FailedAttempt { attempt: attempt.clone(), error: Some(bounded_error(error)), exit_code };
         // The failure is stored before the request, so that a scheduler can resend it if the request fails.
@@ -275,7 +287,8 @@ impl OpenSlot {
     /// Returns the holder that the slot's records name: the hold's owner, with the label of the handle that checked the
     /// slot.
     fn worker(&self, record: &Record) -> Worker<'_> {
-        Worker { owner: record.owner, holder_info: &self.0.lock.spec.holder_info }
+        let is_nested = record.usage().attempts.is_nested(&self.slot().id);
+        Worker { owner: record.owner, holder_info: &self.0.lock.spec.holder_info, is_nested }
     }
 
     /// Returns the record of `held`. Fails unless it is an exclusive hold of this slot's lock, from the same client.

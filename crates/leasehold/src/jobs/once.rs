@@ -66,6 +66,13 @@ impl Lock {
     /// [`max_wait`](Self::max_wait) ends when the call has the lock. The request that starts the attempt is then retried
     /// for as long as the hold lasts, because giving up could use an attempt without running `work`.
     ///
+    /// # Nested attempts
+    ///
+    /// If `work` [re-enters](Held::scope) the lock with another call of this method, that call's attempt writes only the
+    /// records of its own slot. [`job_status`](Self::job_status) and [`last_success`](Self::last_success) do not show it, so
+    /// return its error from `work` if the job should fail with it. A nested call in the job's own slot counts as a further
+    /// attempt of the job.
+    ///
     /// # Errors
     ///
     /// [`ErrorKind::Exhausted`](crate::ErrorKind::Exhausted) if all attempts of the slot have failed, and
@@ -134,7 +141,7 @@ impl Lock {
                 }
                 tokio::time::sleep(delay).await;
             }
-            let mut guard = deadline.apply(lock).acquire().await?;
+            let mut guard = deadline.apply(&lock.for_work()).acquire().await?;
             // The turn comes first, so that `start` sees the result of a concurrent nested call in the same slot.
             guard.take_turn().await?;
             // The slot was checked without the lock. Another caller may have succeeded or failed in it since, so
@@ -170,10 +177,11 @@ pub(crate) enum Entry {
 #[must_use = "an attempt that is dropped counts as failed"]
 #[non_exhaustive]
 pub struct SlotRun {
-    /// The hold.
-    pub guard: Guard,
+    // Dropped before the guard. Otherwise a call that gets the guard's turn on another thread could count as nested.
     /// The slot, which records the result.
     pub slot: OpenSlot,
+    /// The hold.
+    pub guard: Guard,
     /// The attempt.
     pub attempt: SlotAttempt,
 }

@@ -13,6 +13,7 @@ use tracing::warn;
 
 use crate::backend::api::{SlotOp, SlotRecords};
 use crate::engine;
+use crate::guard::scope;
 use crate::job_records::fixed_slot::{EARLY_START, FixedSlot, timestamp};
 use crate::job_records::{JobStatus, Slot};
 use crate::primitives::Lock;
@@ -30,6 +31,10 @@ impl Lock {
         fixed: &mut FixedSlot,
     ) -> Result<Box<SlotRecords>, Error> {
         let records = self.slot_request(SlotOp::Read(Some(fixed))).await?;
+        if self.is_nested_in_scope(fixed) {
+            // The schedule of a nested attempt is not that of the job, so there is nothing to compare.
+            return Ok(records);
+        }
         // A forced run is a person's one-off rerun. It does not count as a use of its schedule, so it records no
         // conflict.
         if self.warn_of_other_schedule(fixed, records.job.as_ref()) && !slot.rules.force {
@@ -47,6 +52,12 @@ impl Lock {
             return self.slot_request(SlotOp::Read(Some(fixed))).await;
         }
         Ok(records)
+    }
+
+    /// Returns whether an attempt in `slot` would re-enter a hold under which it is nested.
+    pub(super) fn is_nested_in_scope(&self, slot: &FixedSlot) -> bool {
+        let held = scope::find(&self.driver, &self.spec.keys);
+        held.is_some_and(|held| held.record.usage().attempts.is_nested(&slot.id))
     }
 
     /// Sends a request that needs no hold. In the reply, it updates the job's lost runs and its next run for what the

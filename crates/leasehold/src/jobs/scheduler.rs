@@ -138,6 +138,7 @@ impl Scheduler {
         F: FnMut(Held, SlotAttempt) -> W,
         W: Future<Output = Result<(), E>>,
     {
+        self.planner.lock = self.planner.lock.for_work().into_owned();
         let mut shutdown = pin!(maybe_done(async { drop(shutdown.await) }));
         while let Some(run) = self.next(&mut shutdown).await? {
             self.execute(run, shutdown.as_mut(), &mut work).await;
@@ -171,6 +172,7 @@ impl Scheduler {
         shutdown: impl Future,
         mut work: impl AsyncFnMut(Held, SlotAttempt) -> Result<(), E>,
     ) -> Result<(), Error> {
+        self.planner.lock = self.planner.lock.for_work().into_owned();
         let mut shutdown = pin!(maybe_done(async { drop(shutdown.await) }));
         while let Some(run) = self.next(&mut shutdown).await? {
             let work = &mut work;
@@ -420,9 +422,12 @@ pub(crate) fn describe(
         Ok(Err(error)) => format!("{error:#}"),
         Err(payload) => {
             // The panic was caught here, so the guard does not see it and would not cancel the token. A count above one
-            // means that the hold was re-entered. Other work then still uses the token, so it is left alone.
+            // means that the hold was re-entered. Other work then still uses the token, so it is cancelled only when the
+            // hold ends.
             if held.hold_count() == 1 {
                 held.cancellation_token().cancel();
+            } else {
+                held.record.abandon_work(IfAbandoned::Release);
             }
             format!("the work panicked: {}", panic::message(&*payload))
         }

@@ -106,7 +106,8 @@ impl AllLocks {
 
     /// Like [`acquire`](Self::acquire), but also takes the turns of the locks that the current scope holds.
     pub(crate) async fn acquire_for_work(&self) -> Result<AllGuard, Error> {
-        self.acquire_with(Reentry::WithTurn).await
+        let locks = self.locks.iter().map(|lock| lock.for_work().into_owned()).collect();
+        Self { locks }.acquire_with(Reentry::WithTurn).await
     }
 
     /// Waits for the locks in turn, after the try for all of them has failed.

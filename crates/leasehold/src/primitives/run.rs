@@ -1,5 +1,6 @@
 //! Acquires a [`Lock`], and runs work under it.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use super::lock::{Lock, outcome_label};
@@ -45,6 +46,11 @@ impl Lock {
     /// the background. **A write that `work` has already sent can then arrive after the next holder has started.** The
     /// client counts such calls in the metric `leasehold_abandoned_work_total`, and logs a warning at most once a minute.
     ///
+    /// If the call has re-entered a hold, that hold continues. Other work shares its token, which is therefore cancelled only
+    /// when the hold ends, before the release is sent. To stop the threads of a nested call sooner, give them the token's
+    /// `child_token()`, and keep that token's `drop_guard()` in `work`. Such a call is not counted or logged if the enclosing
+    /// call completes.
+    ///
     /// If a timeout or a closed connection can cancel the call, as in a request handler, use
     /// [`run_spawned`](Self::run_spawned).
     #[doc(alias("with_lock", "using"))]
@@ -53,7 +59,8 @@ impl Lock {
         F: FnOnce(Held) -> W,
         W: Future,
     {
-        self.acquire().await?.run(work).await
+        let guard = self.for_work().acquire().await?;
+        guard.run(work).await
     }
 
     /// Like [`run`](Self::run), but `work` runs in a task of its own and keeps the lock until it ends, even if this call
@@ -97,12 +104,26 @@ impl Lock {
     ///
     /// This method is cancel safe. Cancelling during the wait gives up the position in the queue, and `work` never
     /// starts. Cancelling later discards only the result.
+    ///
+    /// **If enclosing work cancels this call and continues, both run under the locks of the scope,** with the same fencing
+    /// tokens. The client logs a warning at most once a minute. It cannot do so for code that only has a guard, and drops
+    /// the whole [`scope`](Held::scope) with the call.
     pub async fn run_spawned<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
     where
         F: FnOnce(Held) -> W + Send + 'static,
         W: Future<Output: Send + 'static> + Send + 'static,
     {
-        self.acquire().await?.run_spawned(work).await
+        let guard = self.for_work().acquire().await?;
+        guard.run_spawned(work).await
+    }
+
+    /// Returns the handle with which a call acquires the lock if it runs work itself, instead of returning the guard.
+    pub(crate) fn for_work(&self) -> Cow<'_, Self> {
+        if self.driver.context.reenters_automatically(&self.spec.keys) {
+            Cow::Owned(self.clone().with(|spec| spec.is_for_reentrant_work = true))
+        } else {
+            Cow::Borrowed(self)
+        }
     }
 
     /// Waits for the lock. Waiters are served in order of arrival, without polling.

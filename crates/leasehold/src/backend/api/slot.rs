@@ -79,6 +79,8 @@ impl<'a> SlotOp<'a> {
 pub(crate) struct Worker<'a> {
     pub(crate) owner: OwnerId,
     pub(crate) holder_info: &'a str,
+    /// The holder is running another attempt, so the request changes neither the job's record nor its last success.
+    pub(crate) is_nested: bool,
 }
 
 #[derive(Debug, Clone)]

@@ -20,7 +20,7 @@ pub(super) fn apply(entry: &mut Entry, shared: &mut Shared, request: &SlotReques
     let moment = shared.now;
     let name = request.keys.shared_name();
     let mut job = Job { records: &mut shared.jobs, name, now: ServerTime(moment.as_micros()) };
-    let holder = |entry: &mut Entry, Worker { owner, holder_info }: Worker<'_>| {
+    let holder = |entry: &mut Entry, Worker { owner, holder_info, .. }: Worker<'_>| {
         let hold = entry.hold(owner)?;
         Some(Box::new(ClientHolder { holder_info: holder_info.to_owned(), ..hold.holder(moment) }))
     };
@@ -28,7 +28,7 @@ pub(super) fn apply(entry: &mut Entry, shared: &mut Shared, request: &SlotReques
         SlotOp::Read(_) => {}
         SlotOp::Start { slot, .. } if job.success(&slot.id).is_some() && !slot.rules.force => {}
         SlotOp::Start { slot, worker, id, deadline, missed } => match holder(entry, worker) {
-            Some(holder) => job.start(slot, holder, id, deadline, missed),
+            Some(holder) => job.start(slot, holder, id, deadline, missed, worker.is_nested),
             None => return SlotReply::NotHeld(entry.found(Kind::Lock)),
         },
         SlotOp::Succeed { slot, worker } => {
@@ -39,7 +39,7 @@ pub(super) fn apply(entry: &mut Entry, shared: &mut Shared, request: &SlotReques
                 let Some(holder) = holder(entry, worker) else {
                     return SlotReply::NotHeld(entry.found(Kind::Lock));
                 };
-                job.succeed(slot, holder, number.unwrap_or(1));
+                job.succeed(slot, holder, number.unwrap_or(1), worker.is_nested);
             }
         }
         SlotOp::Fail { slot, failure } => job.fail(slot, failure),
@@ -101,14 +101,16 @@ impl Job<'_> {
         job
     }
 
-    /// Changes the attempts of the slot and those of the job.
-    fn update_attempts(&mut self, slot: &FixedSlot, change: impl Fn(&mut Attempts)) {
+    /// Changes the attempts of the slot, and those of the job unless the attempt is nested.
+    fn update_attempts(&mut self, slot: &FixedSlot, is_nested: bool, change: impl Fn(&mut Attempts)) {
         change(self.records.attempts.update(
             self.key(&slot.id),
             self.now,
             slot.attempts_lifetime().end(self.now),
         ));
-        change(&mut self.status_mut(slot).attempts);
+        if !is_nested {
+            change(&mut self.status_mut(slot).attempts);
+        }
     }
 
     fn read(&self, entry: &Entry, slot: Option<&SlotId>) -> SlotReply {
@@ -140,13 +142,14 @@ impl Job<'_> {
         id: u64,
         deadline: ServerTime,
         missed: Option<Missed>,
+        is_nested: bool,
     ) {
         let attempts = self.attempts(&slot.id).cloned().unwrap_or_default();
         let is_repeated =
             attempts.running.as_ref().is_some_and(|run| run.id == id && run.holder.owner == holder.owner);
         if is_repeated {
             // Like the script, this only extends the lifetimes.
-            return self.update_attempts(slot, |_| ());
+            return self.update_attempts(slot, is_nested, |_| ());
         }
         let now = self.now;
         if (StartRequest { slot, deadline, attempts: &attempts, job: self.status(), now }).refusal().is_some()
@@ -162,17 +165,29 @@ impl Job<'_> {
         let may_retry = number < rules.attempts && (!rules.force || was_retry_due);
         let retry = if may_retry { Retry::After(rules.retry_after) } else { Retry::Exhausted };
         let by_loop = rules.loop_time.is_some();
-        let attempt = SlotAttempt { slot: slot.id.clone(), number, id, holder, missed: None, retry, by_loop };
-        self.update_attempts(slot, |attempts| {
+        let attempt = SlotAttempt {
+            slot: slot.id.clone(),
+            number,
+            id,
+            holder,
+            missed: None,
+            retry,
+            by_loop,
+            is_nested: false,
+        };
+        self.update_attempts(slot, is_nested, |attempts| {
             attempts.settle(|owner| owner == attempt.holder.owner);
             attempts.running = Some(attempt.clone());
         });
+        if is_nested {
+            return;
+        }
         let job = self.status_mut(slot);
         job.count_failure(Some(&slot.id), now);
         schedule::start(job, slot, missed, now);
     }
 
-    fn succeed(&mut self, slot: &FixedSlot, holder: Box<ClientHolder>, attempt: u32) {
+    fn succeed(&mut self, slot: &FixedSlot, holder: Box<ClientHolder>, attempt: u32, is_nested: bool) {
         let key = self.key(&slot.id);
         let now = self.now;
         let by_loop = self.running(&slot.id).is_some_and(|run| run.by_loop);
@@ -184,6 +199,9 @@ impl Job<'_> {
         }
         attempts.remove(&key);
         successes.insert(key, success.clone(), end);
+        if is_nested {
+            return;
+        }
         last_successes.insert(self.name.clone(), success.clone(), end.max(now + slot.keep_last()));
         let job = self.status_mut(slot);
         job.count_failure(Some(&slot.id), now);
@@ -200,6 +218,7 @@ impl Job<'_> {
         let mut failure = failure.clone();
         failure.attempt.holder.observed_at = now;
         failure.attempt.missed = None;
+        let is_nested = std::mem::take(&mut failure.attempt.is_nested);
         let running = self.running(&slot.id).filter(|run| run.is_same(&failure.attempt));
         let ends_run_of_loop = running.is_some_and(|run| run.by_loop);
         if running.is_some_and(|run| run.retry == Retry::Stopped) {
@@ -225,6 +244,9 @@ impl Job<'_> {
         };
         let slot_end = slot.attempts_lifetime().end(now);
         end(self.records.attempts.update(self.key(&slot.id), now, slot_end), is_slot_lost);
+        if is_nested {
+            return;
+        }
         let job = self.status_mut(slot);
         if is_unknown {
             // A start would have counted the failure that this one replaces.

@@ -86,6 +86,18 @@ pub(crate) fn report_abandoned(context: &Context, record: &Record) {
     );
 }
 
+/// Warns that work has dropped a call of `run_spawned` and continues beside it, unless the client has done so in the last
+/// minute.
+pub(crate) fn report_detached(context: &Context, record: &Record) {
+    let Some(calls) = context.detached_work.lock().count(context.now()) else { return };
+    warn!(
+        lock = record.keys.name(),
+        calls,
+        "work has stopped waiting for a call of `run_spawned`, and both now run under this lock, so their writes can \
+         overlap. Await the call, or start independent work with `tokio::spawn`"
+    );
+}
+
 /// Records that the only guard of a hold has moved to the current task. The task that acquired the lock may then wait
 /// for it again without a warning about a deadlock.
 pub(crate) fn move_to_current_task(context: &Context, record: &Record) {

@@ -49,6 +49,7 @@ pub(crate) fn hand_off(context: &Context, record: &Record) -> Result<HandOff, Er
     // Stops the renewals, and schedules a release for the deadline in case no client adopts the hold.
     table.hand_off(record.owner.count);
     drop(table);
+    record.cancel_abandoned_work();
     // Wakes the tasks that wait for the end of the hold.
     record.publish_end();
     debug!(lock = record.keys.name(), owner = %record.owner, token = record.sequence(), ?remaining, "handed off");

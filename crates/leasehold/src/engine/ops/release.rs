@@ -22,6 +22,7 @@ pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcom
     if let HoldState::Lost(reason) = loss::hold_state(context, record) {
         return Ok(Outcome::Lost(reason));
     }
+    record.cancel_abandoned_work();
     // Another task may have ended the hold since the check above.
     let Some(mut guard) = ReleaseGuard::begin(context, record) else {
         // There is no reason if another task has released the hold or handed it off.
@@ -58,13 +59,10 @@ pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcom
 pub(crate) fn release_in_background(context: &Context, record: &Record) {
     // Report a loss that has not been noticed yet. That logs an event, and the `tracing` subscriber may panic.
     panic::contain("drop", || loss::hold_state(context, record));
+    record.cancel_abandoned_work();
     // `Some` if work under this hold was dropped before it completed. The value says whether to release the lock, to
     // release it with a warning, or to let it expire.
     let abandoned = record.abandoned_work();
-    if abandoned.is_some() {
-        // The tasks and threads of the work must be told before the next holder can start.
-        record.cancellation_token().cancel();
-    }
     if abandoned == Some(IfAbandoned::LeaveToExpire) {
         panic::contain("drop", || leave_after_shutdown(context, record));
         return;

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
+use super::spec::Spec;
 use super::warning_limit::LockWarningLimit;
 use crate::base::{Keys, Moment};
 
@@ -12,8 +13,16 @@ use crate::base::{Keys, Moment};
 pub(crate) struct HolderKey(u32);
 
 impl HolderKey {
+    /// The key of a hold behind which no task is warned.
+    pub(super) const NO_TASK: Self = Self(0);
+
+    /// Returns the key of a hold that the current task has just acquired.
+    pub(crate) fn of_new_hold(spec: &Spec) -> Self {
+        if spec.is_for_reentrant_work { Self::NO_TASK } else { Self::current(&spec.keys) }
+    }
+
     /// Returns the key of the current task, or of the current thread outside a task, as in `block_on`.
-    pub(crate) fn current(keys: &Keys) -> Self {
+    pub(super) fn current(keys: &Keys) -> Self {
         let caller = tokio::task::try_id().ok_or_else(|| std::thread::current().id());
         let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one((caller, keys.name()));
         Self((hash >> 32) as u32)

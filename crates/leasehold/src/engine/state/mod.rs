@@ -1,5 +1,6 @@
 //! The data that the engine keeps for a client. Nothing here sends a request.
 
+mod attempts;
 mod cleanup_queue;
 mod crowd;
 mod holders;
@@ -24,6 +25,7 @@ pub(super) mod waitlist;
 mod warning_limit;
 mod watches;
 
+pub(crate) use attempts::RunningAttempt;
 pub(super) use cleanup_queue::{CleanupQueue, HoldEnding, LeaveCause, ReleaseJob, ReleaseKind};
 pub(super) use crowd::{Crowd, Crowds, Message, Room, SharedRecheck, Unserved, UnservedCall, Weight};
 pub(super) use holders::HolderKey;

@@ -398,6 +398,20 @@ impl Record {
         self.observers.get()?.usage.lock().abandoned
     }
 
+    /// Records that work under this hold was dropped or has panicked, which affects how the hold ends.
+    pub(crate) fn abandon_work(&self, effect: IfAbandoned) {
+        let mut usage = self.usage();
+        usage.abandoned = usage.abandoned.max(Some(effect));
+    }
+
+    /// Cancels the hold's token if work under it was abandoned. This must precede the release or hand-off, so that the tasks
+    /// and threads of that work are notified before the next holder can start.
+    pub(crate) fn cancel_abandoned_work(&self) {
+        if self.abandoned_work().is_some() {
+            self.cancellation_token().cancel();
+        }
+    }
+
     /// Locks the record of the work that executes under this hold.
     pub(crate) fn usage(&self) -> MutexGuard<'_, Usage> {
         self.observers().usage.lock()

@@ -144,7 +144,9 @@ impl Table {
     /// Records that the guard of a hold now belongs to the current task. The task that acquired the lock can then wait
     /// for it again without getting the deadlock warning.
     pub(crate) fn move_to_current_task(&mut self, owner: u64) {
-        if let Some(OwnerState::Held(hold)) = self.owners.get_mut(&owner) {
+        if let Some(OwnerState::Held(hold)) = self.owners.get_mut(&owner)
+            && hold.holder != HolderKey::NO_TASK
+        {
             self.holders.remove(hold.holder);
             hold.holder = HolderKey::current(&hold.record.keys);
             self.holders.insert(hold.holder);

@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 
+use super::attempts::RunningAttempts;
+
 #[derive(Debug, Default)]
 pub(crate) struct Usage {
     /// The number of futures and blocking closures that are executing under the hold.
@@ -13,13 +15,14 @@ pub(crate) struct Usage {
     /// The client is closing, and ends the hold when no work is left.
     pub(crate) is_closing: bool,
     /// Set if work was dropped before it completed. It decides how the hold ends if the last guard is dropped too.
-    pub(crate) abandoned: Option<IfAbandoned>,
+    pub(super) abandoned: Option<IfAbandoned>,
     /// The number of guards that rely on the write side of a read-write lock. A downgrade takes effect on the server
     /// only when none is left.
     pub(crate) writers: u32,
     /// Divides the hold's share among the concurrent calls that re-enter it, so that together they never use more than
     /// the hold has. The first of them creates it.
     pub(crate) turns: Option<Arc<Semaphore>>,
+    pub(crate) attempts: RunningAttempts,
 }
 
 /// How work responds when the client closes.
@@ -31,9 +34,9 @@ pub(crate) enum WorkKind {
     Spawned,
 }
 
-/// What the client does when a hold's last guard is dropped, if work under the hold was dropped before it completed. It
-/// always cancels the hold's cancellation token first, so that the work's tasks and threads are notified before the next
-/// holder can start. If several pieces of work were dropped, the last of their variants in this list applies.
+/// What the client does when a hold's last guard is dropped, if work under the hold was dropped before it completed.
+/// With any variant, and also if that guard is released instead, it first cancels the hold's cancellation token. If several
+/// pieces of work were dropped, the last of their variants in this list applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum IfAbandoned {
     /// Release the lock. This is the ordinary way to end a loop, and also applies to work that has panicked.

@@ -57,6 +57,7 @@ pub(crate) fn args(request: &SlotRequest<'_>) -> Args {
             let args = args
                 .named("attempt", &*format_attempt(&failure.attempt))
                 .named("error", failure.error().unwrap_or_default())
+                .flag("nested", failure.attempt.is_nested)
                 .optional("exit_code", failure.exit_code.map(|code| code.to_string()).as_deref());
             with_job_lifetime(with_slot_lifetime(args, slot.attempts_lifetime()), slot)
         }
@@ -98,6 +99,7 @@ fn with_worker(args: Args, slot: &FixedSlot, worker: Worker<'_>) -> Args {
         .named("who", worker.holder_info)
         .named("slot", &*slot.id.0)
         .flag("force", slot.rules.force)
+        .flag("nested", worker.is_nested)
 }
 
 fn with_schedule(args: Args, slot: &FixedSlot) -> Args {
@@ -277,6 +279,7 @@ fn parse_attempt(text: &str) -> Option<SlotAttempt> {
             (None, delay) => delay.map(Duration::from_millis).map_or(Retry::Unknown, Retry::After),
         },
         by_loop: metadata_item(metadata, 'p').is_some(),
+        is_nested: false,
     })
 }
 

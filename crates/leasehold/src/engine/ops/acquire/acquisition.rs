@@ -450,7 +450,7 @@ impl<'a> Acquisition<'a> {
             // The renewal task sets this when it starts tracking the hold.
             tracked: false,
             // Identifies the current task, so that `mark_blocked` can warn if it waits for its own lock.
-            holder: HolderKey::current(&spec.keys),
+            holder: HolderKey::of_new_hold(spec),
             ages: CountedAges::default(),
         });
         drop(table);

@@ -2,7 +2,7 @@
 -- keys and replies.
 --
 -- Named arguments
---   slot_from, slot_keep, job_from, job_keep
+--   nested, slot_from, slot_keep, job_from, job_keep
 --   attempt    the attempt without its time; its number is 0 if the work could not start
 --   error      the description of the failure
 --   exit_code  if the work was a program
@@ -11,7 +11,7 @@
 local name, job_key, attempts_key = KEYS[1], KEYS[3], KEYS[5]
 
 --@include server_time require_writable read_records records_reply lifetime write_job_record parse_attempt fail_running
---@include read_named_args write_job count_failure note_loop mark_stopped previous_attempt
+--@include read_named_args write_job count_failure note_loop mark_stopped previous_attempt records_of_attempt
 local request = read_named_args()
 local now, stamp = server_time()
 require_writable(name)
@@ -27,19 +27,19 @@ local function is_own(stored)
   return other and other.owner == own.owner and other.id == own.id and other.number == own.number
 end
 
-if is_own(records.attempts.running) then
-  note_loop(records.job, own, now)
+local was_running = is_own(records.attempts.running)
+if was_running then
   attempt = parse_attempt(records.attempts.running).is_stopped and mark_stopped(attempt) or attempt
 end
 -- No attempt has started in the slot: the work could not start, or the server has lost the start. Other clients may
 -- have written a new record of the job since.
 local previous = previous_attempt(records)
 local is_unknown = not records.success and (not previous or previous.number == 0)
-if is_unknown then
+if is_unknown and not request.nested then
   -- A start would have counted the failure that this one replaces.
   count_failure(records.job, own.slot, now)
 end
-for _, record in ipairs({records.attempts, records.job}) do
+for _, record in ipairs(records_of_attempt(request, records)) do
   if is_own(record.running) or not next(record) then
     fail_running(record, attempt)
   elseif is_unknown then
@@ -53,7 +53,14 @@ for _, record in ipairs({records.attempts, records.job}) do
     record.exit = request.exit_code
   end
 end
-count_failure(records.job, own.slot, now)
 write_job_record(attempts_key, records.attempts, lifetime(request.slot_from, request.slot_keep, now))
+if request.nested then
+  return records_reply(name, records, now)
+end
+
+if was_running then
+  note_loop(records.job, own, now)
+end
+count_failure(records.job, own.slot, now)
 write_job(job_key, records.job, lifetime(request.job_from, request.job_keep, now), now)
 return records_reply(name, records, now)

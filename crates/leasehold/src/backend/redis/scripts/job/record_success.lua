@@ -2,7 +2,7 @@
 -- holder has forced another attempt. lib/job.lua describes the keys and replies.
 --
 -- Named arguments
---   owner, who, slot, force, slot_from, slot_keep, job_from, job_keep
+--   owner, who, slot, force, nested, slot_from, slot_keep, job_from, job_keep
 --   keep_last  the least lifetime of the last success (ms)
 -- First write
 --   PEXPIRE, which a full server accepts. Work that has succeeded must not run again for lack of memory.
@@ -36,8 +36,14 @@ if request.force then
   ttl = math.max(ttl, redis.call('PTTL', slot_key), redis.call('PTTL', attempts_key))
 end
 redis.call('SET', slot_key, value, 'PX', format_int(ttl))
-redis.call('SET', last_key, value, 'PX', format_int(math.max(ttl, tonumber(request.keep_last))))
 redis.call('DEL', attempts_key)
+records.success, records.attempts = value, {}
+if request.nested then
+  return records_reply(name, records, now)
+end
+
+redis.call('SET', last_key, value, 'PX', format_int(math.max(ttl, tonumber(request.keep_last))))
+records.last_success = value
 local job = records.job
 count_failure(job, slot, now)
 note_loop(job, running, now)
@@ -47,4 +53,4 @@ if not keeps_failure(job, slot, now) then
   job.failing = nil
 end
 write_job(job_key, job, lifetime(request.job_from, request.job_keep, now), now)
-return records_reply(name, {last_success = value, job = job, success = value, attempts = {}}, now)
+return records_reply(name, records, now)

@@ -2,7 +2,7 @@
 -- arguments and the replies.
 --
 -- Named arguments
---   owner, who, slot, force, next_run, loop_time, slot_from, slot_keep, job_from, job_keep
+--   owner, who, slot, force, nested, next_run, loop_time, slot_from, slot_keep, job_from, job_keep
 --   id            tells a repeated request from another attempt of the same owner
 --   max_attempts  the caller's limit of attempts
 --   delay         the least time after a failure (ms)
@@ -35,10 +35,16 @@ if not is_repeated then
     return records_reply(name, records, now)
   end
   begin_attempt(request, records, metadata, stamp)
-  count_failure(records.job, request.slot, now)
-  start_on_schedule(records.job, request, now)
 end
 -- A repeated request also writes, because WAIT covers only the writes of its own connection.
 write_job_record(attempts_key, records.attempts, lifetime(request.slot_from, request.slot_keep, now))
+if request.nested then
+  return records_reply(name, records, now)
+end
+
+if not is_repeated then
+  count_failure(records.job, request.slot, now)
+  start_on_schedule(records.job, request, now)
+end
 write_job(job_key, records.job, lifetime(request.job_from, request.job_keep, now), now)
 return records_reply(name, records, now)

@@ -27,6 +27,7 @@
 --   owner, who            the lock's holder, and its description or ''
 --   slot                  the slot's ID
 --   force                 the attempt ignores the slot's rules
+--   nested                the holder is running another attempt, so the script writes only the slot's records
 --   next_run              the caller's values for the fields next_run and offsets, as two lines, unless the slot is named
 --   loop_time             if the caller is a loop, how long it counts as alive (ms)
 --   slot_from, slot_keep  the slot's record is kept for slot_keep (ms) after now, or after slot_from (us) if that is later
@@ -85,6 +86,11 @@ local function read_records(keys, now)
     last_success = values[LAST_SUCCESS], job = values[JOB],
     success = values[SUCCESS], attempts = values[ATTEMPTS] or {},
   }, nil
+end
+
+-- Returns the records in which the attempt of `request` is stored.
+local function records_of_attempt(request, records)
+  return request.nested and {records.attempts} or {records.attempts, records.job}
 end
 
 -- Returns t<token> s<since> l<lease> if `owner` holds the lock or the read-write lock at `name`, and nil otherwise.

@@ -22,7 +22,7 @@ local function may_start(request, records, now)
   return not previous.is_stopped and has_attempts_left and has_waited
 end
 
--- Makes a new attempt the running one, in the slot's record and in the job's. `metadata` is that of the caller's hold.
+-- Makes a new attempt the running one in its records. `metadata` is that of the caller's hold.
 local function begin_attempt(request, records, metadata, stamp)
   local previous = previous_attempt(records)
   local count = previous and previous.number or records.success and parse_success(records.success) or 0
@@ -31,7 +31,7 @@ local function begin_attempt(request, records, metadata, stamp)
   local may_retry = is_regular and count + 1 < tonumber(request.max_attempts)
   local items = metadata .. (may_retry and ' r' .. request.delay or ' e1') .. (request.loop_time and ' p1' or '')
   local parts = {stamp, format_int(count + 1), request.owner, request.id, request.slot, items .. '|' .. request.who}
-  for _, record in ipairs({records.attempts, records.job}) do
+  for _, record in ipairs(records_of_attempt(request, records)) do
     local abandoned = parse_attempt(record.running)
     if abandoned and abandoned.owner ~= request.owner then
       fail_running(record, record.running)

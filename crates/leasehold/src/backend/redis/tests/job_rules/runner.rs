@@ -7,7 +7,7 @@ use proptest::test_runner::TestCaseError;
 use super::step::{Caller, SlotKind, Step};
 use super::stores::Stores;
 use crate::backend::api::{SlotOp, Worker};
-use crate::base::{OwnerId, ServerTime};
+use crate::base::ServerTime;
 use crate::job_records::attempt::Retry;
 use crate::job_records::fixed_slot::{FixedSlot, KEEP_JOB};
 use crate::job_records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, zone_rules};
@@ -22,7 +22,7 @@ const HOLDER_INFO: &str = "p1@host/label";
 #[derive(Clone)]
 struct StartRequest {
     slot: FixedSlot,
-    owner: OwnerId,
+    worker: Worker<'static>,
     id: u64,
     deadline: ServerTime,
     missed: Option<Missed>,
@@ -80,11 +80,11 @@ impl Runner {
             }
             Step::Succeed { age } => {
                 let Some((request, _)) = self.attempt(age) else { return Ok(()) };
-                self.send(SlotOp::Succeed { slot: &request.slot, worker: worker(request.owner) }).await?;
+                self.send(SlotOp::Succeed { slot: &request.slot, worker: request.worker }).await?;
             }
             Step::SucceedAtOnce(caller) => {
                 let slot = self.slot(caller);
-                self.send(SlotOp::Succeed { slot: &slot, worker: worker(self.stores.owner) }).await?;
+                self.send(SlotOp::Succeed { slot: &slot, worker: self.worker(caller) }).await?;
             }
             Step::Fail { age, was_stopped } => {
                 let Some((request, mut attempt)) = self.attempt(age) else { return Ok(()) };
@@ -126,7 +126,7 @@ impl Runner {
         self.stores.send(op).await.map(drop)
     }
 
-    fn slot(&mut self, Caller { kind, minutes, rules }: Caller) -> FixedSlot {
+    fn slot(&mut self, Caller { kind, minutes, rules, .. }: Caller) -> FixedSlot {
         let mut slot = match kind.unwrap_or(self.usual_kind) {
             SlotKind::Named => Slot::named(&format!("name {minutes}")).unwrap(),
             SlotKind::EveryFiveMinutes => Slot::every(Duration::from_secs(300)).unwrap(),
@@ -145,7 +145,7 @@ impl Runner {
         let slot = self.slot(caller);
         let now = self.stores.now;
         StartRequest {
-            owner: self.stores.owner,
+            worker: self.worker(caller),
             id: self.last_request.as_ref().map_or(1, |last| last.id + 1),
             deadline: if is_late { now } else { slot.success_lifetime().end(now) },
             missed: self.missed_before(&slot),
@@ -163,11 +163,11 @@ impl Runner {
 
     async fn start(&mut self, request: StartRequest) -> Result<(), TestCaseError> {
         self.last_request = Some(request.clone());
-        let StartRequest { ref slot, owner, id, deadline, missed } = request;
-        let op = SlotOp::Start { slot, worker: worker(owner), id, deadline, missed };
+        let StartRequest { ref slot, worker, id, deadline, missed } = request;
+        let op = SlotOp::Start { slot, worker, id, deadline, missed };
         let running = self.stores.send(op).await?.and_then(|records| records.attempts.running);
         if let Some(attempt) = running.filter(|attempt| attempt.id == id) {
-            self.started.push((request, attempt));
+            self.started.push((request, SlotAttempt { is_nested: worker.is_nested, ..attempt }));
         }
         Ok(())
     }
@@ -175,10 +175,10 @@ impl Runner {
     fn attempt(&self, age: usize) -> Option<(StartRequest, SlotAttempt)> {
         self.started.iter().nth_back(age).cloned()
     }
-}
 
-fn worker(owner: OwnerId) -> Worker<'static> {
-    Worker { owner, holder_info: HOLDER_INFO }
+    fn worker(&self, caller: Caller) -> Worker<'static> {
+        Worker { owner: self.stores.owner, holder_info: HOLDER_INFO, is_nested: caller.is_nested }
+    }
 }
 
 fn schedule(expression: &str) -> Schedule {

@@ -23,6 +23,7 @@ pub(super) struct Caller {
     /// The caller's slot is that of a time this many minutes from now.
     pub(super) minutes: i64,
     pub(super) rules: Rules,
+    pub(super) is_nested: bool,
 }
 
 /// A step that concerns an attempt selects it by its `age`: the number of attempts that have started since.
@@ -82,11 +83,8 @@ fn callers() -> impl Strategy<Value = Caller> {
         loop_time: (is_loop && !force).then_some(Duration::from_secs(120)),
     });
     let minutes = select(&[0, 0, 0, 0, 0, 0, -5, -5, -15, 5, 30]);
-    (proptest::option::weighted(0.15, kinds()), minutes, rules).prop_map(|(kind, minutes, rules)| Caller {
-        kind,
-        minutes,
-        rules,
-    })
+    (proptest::option::weighted(0.15, kinds()), minutes, rules, weighted(0.15))
+        .prop_map(|(kind, minutes, rules, is_nested)| Caller { kind, minutes, rules, is_nested })
 }
 
 fn steps() -> impl Strategy<Value = Step> {

@@ -1,0 +1,42 @@
+//! Decides whether an attempt of a job is nested.
+//!
+//! An attempt is *nested* if another attempt is still running under the same hold. It writes only the records of its slot,
+//! because the job's record must show the result of the enclosing attempt. The server cannot decide this, because a cancelled
+//! attempt also looks as if it were running.
+
+use std::sync::{Arc, Weak};
+
+use crate::job_records::SlotAttempt;
+use crate::job_records::fixed_slot::SlotId;
+
+/// The attempts that are running under one hold.
+#[derive(Debug, Default)]
+pub(crate) struct RunningAttempts(Vec<Weak<Attempt>>);
+
+/// Keeps an attempt among the running ones until it is dropped.
+#[derive(Debug)]
+pub(crate) struct RunningAttempt {
+    _attempt: Arc<Attempt>,
+}
+
+#[derive(Debug)]
+struct Attempt {
+    slot: SlotId,
+    is_nested: bool,
+}
+
+impl RunningAttempts {
+    /// Returns whether an attempt in `slot` is nested. One in the job's own slot is not, because its success closes that slot.
+    pub(crate) fn is_nested(&self, slot: &SlotId) -> bool {
+        let running = || self.0.iter().filter_map(Weak::upgrade);
+        let is_slot_of_job = running().any(|attempt| !attempt.is_nested && attempt.slot == *slot);
+        running().next().is_some() && !is_slot_of_job
+    }
+
+    pub(crate) fn insert(&mut self, attempt: &SlotAttempt) -> RunningAttempt {
+        let attempt = Arc::new(Attempt { slot: attempt.slot.clone(), is_nested: attempt.is_nested });
+        self.0.retain(|other| other.strong_count() > 0);
+        self.0.push(Arc::downgrade(&attempt));
+        RunningAttempt { _attempt: attempt }
+    }
+}
