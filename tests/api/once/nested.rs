@@ -67,21 +67,30 @@ async fn a_nested_attempt_writes_only_the_records_of_its_slot() {
 }
 
 #[tokio::test]
-async fn an_attempt_is_nested_until_the_result_of_a_manual_attempt_is_recorded() {
+async fn an_attempt_under_the_guard_of_a_schedulers_run_is_nested() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("report").unwrap();
-    let open = expect_open(&lock, &named("job")).await;
-    let unstarted = expect_open(&lock, &named("without a start")).await;
-    let guard = acquire_free(&lock).await;
-    let Start::Attempt(attempt) = open.start(&guard).await.unwrap() else { panic!("no attempt") };
-    guard.scope(Box::pin(close(&lock, &named("nested")))).await;
-    unstarted.record_success(&guard).await.unwrap();
-    open.record_failure(&attempt, "no disk", None).await.unwrap();
+    let mut scheduler = lock.scheduler(cron("* * * * * *", "UTC")).unwrap();
+    let run = Box::pin(scheduler.next(pending::<()>())).await.unwrap().unwrap();
+    run.guard.scope(Box::pin(close(&lock, &named("nested")))).await;
+    expect_open(&lock, &named("without a start")).await.record_success(&run.guard).await.unwrap();
+    run.slot.record_failure(&run.attempt, "no disk", None).await.unwrap();
     let job = status(&lock).await;
     assert!(job.is_failed() && job.last_success().is_none(), "{job:?}");
+}
 
-    guard.scope(Box::pin(close(&lock, &named("next")))).await;
-    assert_eq!(status(&lock).await.last_success().unwrap().slot_name().unwrap(), "next");
+#[tokio::test]
+async fn an_attempt_after_an_abandoned_manual_one_is_not_nested() {
+    let server = Server::start().await;
+    let lock = client(&server).await.lock("report").unwrap();
+    let monday = expect_open(&lock, &named("monday")).await;
+    let tuesday = expect_open(&lock, &named("tuesday")).await;
+    let guard = acquire_free(&lock).await;
+    for slot in [&monday, &tuesday] {
+        assert!(matches!(slot.start(&guard).await, Ok(Start::Attempt(_))));
+    }
+    tuesday.record_success(&guard).await.unwrap();
+    assert_eq!(status(&lock).await.last_success().unwrap().slot_name().unwrap(), "tuesday");
 }
 
 #[tokio::test]

@@ -98,6 +98,18 @@ async fn dropping_a_call_whose_work_has_ended_causes_no_warning() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn dropping_a_call_that_only_waits_for_its_release_causes_no_warning() {
+    let log = Log::capture();
+    let store = Store::new();
+    let client = Reentry::Option.client(&store).await;
+    let [a, b] = ["a", "b"].map(|name| client.lock(name).unwrap());
+    let disconnect = async move |_| store.disconnect_all();
+    let work = async |_| assert!(timeout(SECOND / 100, Box::pin(b.run_spawned(disconnect))).await.is_err());
+    drop(a.run(work).await.unwrap());
+    assert_eq!(log.containing(DETACHED_WORK_WARNING), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_panic_causes_no_warning_and_does_not_affect_later_calls() {
     let log = Log::capture();
     let [a, _] = &locks(Reentry::Option).await;

@@ -168,13 +168,14 @@ impl Scope {
 
     /// Makes this the current scope whenever `work` is polled, and when it is dropped.
     pub(crate) fn around<F: Future>(self, work: F) -> Scoped<F> {
-        Scoped { scope: self, work: Some(work) }
+        Scoped { scope: self, has_completed: false, work: Some(work) }
     }
 }
 
 pin_project! {
     pub(crate) struct Scoped<F> {
         scope: Scope,
+        has_completed: bool,
         // `None` only during the drop.
         #[pin]
         work: Option<F>,
@@ -183,7 +184,9 @@ pin_project! {
     impl<F> PinnedDrop for Scoped<F> {
         fn drop(this: Pin<&mut Self>) {
             let mut this = this.project();
-            this.scope.mark_dropped();
+            if !*this.has_completed {
+                this.scope.mark_dropped();
+            }
             this.scope.enter(|| this.work.set(None));
         }
     }
@@ -194,7 +197,10 @@ impl<F: Future> Future for Scoped<F> {
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
         let this = self.project();
-        this.scope.enter(|| this.work.as_pin_mut().map_or(Poll::Pending, |work| work.poll(context)))
+        let poll =
+            this.scope.enter(|| this.work.as_pin_mut().map_or(Poll::Pending, |work| work.poll(context)));
+        *this.has_completed = poll.is_ready();
+        poll
     }
 }
 

@@ -14,7 +14,8 @@ use super::turn::{NoTurn, Turn};
 use super::work::while_held;
 use crate::backend::api::Share;
 use crate::base::{HoldState, Kind, Outcome};
-use crate::engine::{self, Driver, Record, Spec};
+use crate::engine::{self, Driver, Record, RunningAttempt, Spec};
+use crate::job_records::SlotAttempt;
 use crate::types::{Busy, Error, HandOff, Refused, Remaining, limits};
 
 /// A held lock. It dereferences to [`Held`], which has the token and the state.
@@ -52,6 +53,9 @@ pub struct Guard {
     released: bool,
     /// This guard relies on the write side of a read-write lock, and is counted among the hold's writers.
     is_writer: AtomicBool,
+    /// The attempt of a job for which this guard was acquired. It is dropped before `entry`, so that the call that gets the
+    /// next turn does not count as nested in it.
+    attempt: Option<RunningAttempt>,
     entry: Entry,
 }
 
@@ -77,7 +81,13 @@ impl Guard {
 
     /// Creates a guard that the hold already counts.
     fn with_share(held: Held, share: u64) -> Self {
-        let guard = Self { held, released: false, is_writer: AtomicBool::new(false), entry: Entry::Direct };
+        let guard = Self {
+            held,
+            released: false,
+            is_writer: AtomicBool::new(false),
+            attempt: None,
+            entry: Entry::Direct,
+        };
         if share == Share::WRITER.count {
             guard.start_writing();
         }
@@ -169,6 +179,11 @@ impl Guard {
 
     pub(super) fn has_turn(&self) -> bool {
         matches!(self.entry, Entry::HasTurn { .. })
+    }
+
+    /// Makes other attempts under the hold count as nested in `attempt`, until this guard is released or dropped.
+    pub(crate) fn begin_attempt(&mut self, attempt: &SlotAttempt) {
+        self.attempt = Some(self.held.record.usage().attempts.insert(attempt));
     }
 
     fn start_writing(&self) {

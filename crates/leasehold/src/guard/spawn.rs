@@ -39,15 +39,15 @@ pub(super) async fn spawn<T: Send + 'static>(
     // The work counts from now, so that a client that closes before the task starts does not interrupt it.
     let executing = Executing::begin(holds.clone(), WorkKind::Spawned, None);
 
-    let kept_holds: Vec<_> =
-        holds.iter().chain(scope.holds().rev()).filter(|held| held.is_held()).cloned().collect();
+    let (mut send_report, receive_report) = oneshot::channel();
+    let mut call =
+        PendingCall { receive_report, own: holds.clone(), inherited: scope.holds().cloned().collect() };
     let run = run.map(|done| {
         let Done { output, stopped, lock, release } = done?;
         Ok(Done { output: output?, stopped, lock, release })
     });
 
     let mut report = Report { lock: lock.clone(), span: Span::current(), result: None };
-    let (mut send_report, receive_report) = oneshot::channel();
     let task = async move {
         for Held { driver, record, .. } in &holds {
             engine::move_to_current_task(&driver.context, record);
@@ -62,10 +62,9 @@ pub(super) async fn spawn<T: Send + 'static>(
         // If the caller has gone, this drops the report.
         drop(send_report.send(report));
     };
-    let task = SpawnedTasks::track(kept_holds.iter().map(|held| &held.driver.context.spawned), task);
+    let task = SpawnedTasks::track(call.kept_holds().map(|held| &held.driver.context.spawned), task);
 
     driver.background.spawn_work(&runtime, task.in_current_span());
-    let mut call = PendingCall { receive_report, kept_holds };
     match (&mut call.receive_report).await.ok().and_then(|mut report| report.result.take()) {
         Some(Ok(result)) => result,
         Some(Err(panic)) => resume_unwind(panic),
@@ -79,19 +78,31 @@ pub(super) async fn spawn<T: Send + 'static>(
 /// A call that is waiting for its task. If it is dropped by work that continues under a lock of that task, it logs a warning.
 struct PendingCall<T> {
     receive_report: oneshot::Receiver<Report<T>>,
-    /// The task's own holds, followed by those of its scope from the innermost.
-    kept_holds: Vec<Held>,
+    own: Vec<Held>,
+    /// The holds of the caller's scope, innermost last.
+    inherited: Vec<Held>,
+}
+
+impl<T> PendingCall<T> {
+    /// Returns the holds that the task keeps, from the innermost.
+    fn kept_holds(&self) -> impl Iterator<Item = &Held> {
+        self.own.iter().chain(self.inherited.iter().rev()).filter(|held| held.is_held())
+    }
+
+    fn is_spawned_work_running(&self) -> bool {
+        let has_reported = self.receive_report.is_terminated() || !self.receive_report.is_empty();
+        // After its work, the task can still wait long for the reply to a release.
+        !has_reported && self.own.iter().all(Held::is_held)
+    }
 }
 
 impl<T> Drop for PendingCall<T> {
     fn drop(&mut self) {
-        let is_task_running = self.receive_report.is_empty() && !self.receive_report.is_terminated();
         // Work that panics drops its calls while it is still being polled, but it does not continue.
-        if !is_task_running || thread::panicking() {
+        if thread::panicking() || !self.is_spawned_work_running() {
             return;
         }
-        if let Some(held) = self.kept_holds.iter().find(|held| scope::is_work_running(held) && held.is_held())
-        {
+        if let Some(held) = self.kept_holds().find(|held| scope::is_work_running(held)) {
             // A `tracing` subscriber may panic.
             panic::contain("drop", || engine::report_detached(&held.driver.context, &held.record));
         }

@@ -37,8 +37,8 @@ impl OpenSlot {
     ///
     /// `held` is a hold of the lock, or the write side of a [`RwLock`](crate::RwLock) with the same name.
     ///
-    /// The attempt runs until its result is recorded, or this value and its clones are dropped. Other attempts under the same
-    /// hold are [nested](crate::Lock::once#nested-attempts) meanwhile.
+    /// Other attempts under the same hold do not count as [nested](crate::Lock::once#nested-attempts) in this one, because the
+    /// client cannot tell when its work ends. Start an attempt with `once` if its work calls `once` for the same lock.
     ///
     /// Only a primary answers, and the replicas that the client requires have the attempt when this returns. Temporary
     /// failures are retried for as long as the hold lasts.
@@ -81,8 +81,6 @@ impl OpenSlot {
             // The reply may have arrived after the hold's deadline, and the work must not start without the lock.
             engine::ensure_held(context, record)?;
             attempt.is_nested = worker.is_nested;
-            let running = record.usage().attempts.insert(&attempt);
-            *self.0.running.lock() = Some(running);
             // The job's record is used only for the reports below, and the default has nothing to report. The enclosing
             // attempt has made them for a nested one.
             let job = records.job.filter(|_| !attempt.is_nested).unwrap_or_default();
@@ -177,8 +175,6 @@ impl OpenSlot {
         held.progress();
         let record = self.hold(held)?;
         let op = SlotOp::Succeed { slot, worker: self.worker(record) };
-        // The attempt stops running when this call ends.
-        let _running = self.0.running.lock().take();
         // Set before the request. If the request fails or is cancelled, a scheduler records this failure later. If the
         // success did reach the server, the slot stays closed despite that.
         if let Some((failure, _)) = &mut *self.0.unrecorded.lock() {
@@ -244,8 +240,6 @@ impl OpenSlot {
         if (attempt.id, &attempt.slot) != (*id, &slot.id) {
             return Err(lock.invalid("the attempt did not start from this slot".to_owned()));
         }
-        // The attempt stops running when this call ends.
-        let _running = self.0.running.lock().take();
         let mut failure =
             FailedAttempt { attempt: attempt.clone(), error: Some(bounded_error(error)), exit_code };
         // The failure is stored before the request, so that a scheduler can resend it if the request fails.

@@ -68,7 +68,7 @@ impl Lock {
     ///
     /// # Nested attempts
     ///
-    /// If `work` [re-enters](Held::scope) the lock with another call of this method, that call's attempt writes only the
+    /// If `work` or a scheduler's run [re-enters](Held::scope) the lock with this method, that attempt writes only the
     /// records of its own slot. [`job_status`](Self::job_status) and [`last_success`](Self::last_success) do not show it, so
     /// return its error from `work` if the job should fail with it. A nested call in the job's own slot counts as a further
     /// attempt of the job.
@@ -148,7 +148,7 @@ impl Lock {
             // `start` checks it again.
             let start = open.start(&guard).await;
             if let Ok(Start::Attempt(attempt)) = start {
-                return Ok(Entry::Started(SlotRun { guard, slot: open, attempt }));
+                return Ok(Entry::Started(SlotRun::new(guard, open, attempt)));
             }
             // The work will not run under this hold. The lock is released before the call returns or the delay begins.
             guard.release_or_warn().await;
@@ -177,16 +177,20 @@ pub(crate) enum Entry {
 #[must_use = "an attempt that is dropped counts as failed"]
 #[non_exhaustive]
 pub struct SlotRun {
-    // Dropped before the guard. Otherwise a call that gets the guard's turn on another thread could count as nested.
-    /// The slot, which records the result.
-    pub slot: OpenSlot,
     /// The hold.
     pub guard: Guard,
+    /// The slot, which records the result.
+    pub slot: OpenSlot,
     /// The attempt.
     pub attempt: SlotAttempt,
 }
 
 impl SlotRun {
+    pub(super) fn new(mut guard: Guard, slot: OpenSlot, attempt: SlotAttempt) -> Self {
+        guard.begin_attempt(&attempt);
+        Self { guard, slot, attempt }
+    }
+
     /// Runs `work` while the lock is held, records its result and releases the lock.
     pub(crate) async fn execute<T, E, W>(
         mut self,

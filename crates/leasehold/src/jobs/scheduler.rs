@@ -439,7 +439,7 @@ pub(crate) fn describe(
 /// Starts an attempt. If none may start, it releases the lock, and the next check of the slot finds the reason.
 async fn start(slot: OpenSlot, guard: Guard) -> Result<Option<SlotRun>, Error> {
     let refused = match slot.start(&guard).await {
-        Ok(Start::Attempt(attempt)) => return Ok(Some(SlotRun { guard, slot, attempt })),
+        Ok(Start::Attempt(attempt)) => return Ok(Some(SlotRun::new(guard, slot, attempt))),
         // While this instance waited for the lock, another one may have used the last attempt, or the job may have been
         // paused. Neither is an error of the loop.
         Err(error) if !matches!(error.kind(), ErrorKind::Exhausted | ErrorKind::Paused) => Err(error),

@@ -9,7 +9,8 @@ use std::sync::{Arc, Weak};
 use crate::job_records::SlotAttempt;
 use crate::job_records::fixed_slot::SlotId;
 
-/// The attempts that are running under one hold.
+/// The attempts of `once` and of schedulers that are running under one hold. One that the user has begun with
+/// `OpenSlot::start` is not among them, because nothing shows when its work is abandoned.
 #[derive(Debug, Default)]
 pub(crate) struct RunningAttempts(Vec<Weak<Attempt>>);
 
