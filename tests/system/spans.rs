@@ -1,21 +1,21 @@
 //! What a `fmt` subscriber shows of acquisitions and of work. Each test has its own process, because the maximum level
 //! is global.
 
-use std::io;
+use std::any::Any;
+use std::cell::Cell;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use std::{io, thread};
 
+use futures_util::FutureExt as _;
 use leasehold::memory::Store;
 use leasehold::{Held, Schedule, Slot, blocking};
-use leasehold_tests::{Limited, own_process};
+use leasehold_tests::{Limited, current_thread_runtime, own_process};
 use tokio::time::{sleep, timeout};
-use tracing::instrument::WithSubscriber as _;
-use tracing::level_filters::LevelFilter;
 use tracing::subscriber::DefaultGuard;
-use tracing::{Dispatch, Instrument as _, Level, dispatcher, info, info_span, span};
+use tracing::{Instrument as _, Level, info, info_span};
 use tracing_subscriber::fmt::format::FmtSpan;
-use tracing_subscriber::layer::{self, SubscriberExt as _};
-use tracing_subscriber::{Layer, Registry};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -170,48 +170,6 @@ async fn a_wait_has_a_span_under_its_callers_until_it_ends() -> anyhow::Result<(
     Ok(())
 }
 
-/// Subscribers take the length of a span from its first entry, or from its last exit.
-#[tokio::test(start_paused = true)]
-async fn the_span_of_a_wait_is_entered_at_its_start_and_at_its_end() -> anyhow::Result<()> {
-    const ENTERED: &str = "wait{lock=\"a\"}: enter\nwait{lock=\"a\"}: exit\n";
-    own_process!(Ok(()));
-    let (log, _capture) = Log::capture(Level::INFO, FmtSpan::ACTIVE);
-    let store = Store::new();
-    let holder = store.client().lock("a")?.acquire().await?;
-    let lock = store.client().lock("a")?;
-    let mut cancelled = Box::pin(lock.acquire());
-    let mut granted = Box::pin(lock.acquire());
-    for call in [&mut cancelled, &mut granted] {
-        assert!(timeout(SECOND, call).await.is_err());
-        assert_eq!(log.take(), ENTERED);
-    }
-    drop(cancelled);
-    assert_eq!(log.take(), ENTERED);
-    drop(holder);
-    let _guard = granted.await?;
-    assert_eq!(log.take(), ENTERED);
-    Ok(())
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_cancelled_wait_exits_its_span_under_its_own_subscriber() -> anyhow::Result<()> {
-    static IS_OWN_AT_EXITS: Mutex<Vec<bool>> = Mutex::new(Vec::new());
-    struct Exits;
-    impl Layer<Registry> for Exits {
-        fn on_exit(&self, _: &span::Id, _: layer::Context<'_, Registry>) {
-            IS_OWN_AT_EXITS.lock().unwrap().push(dispatcher::get_default(Dispatch::is::<Self>));
-        }
-    }
-    own_process!(Ok(()));
-    let store = Store::new();
-    let _holder = store.client().lock("a")?.acquire().await?;
-    let lock = store.client().lock("a")?;
-    let subscriber = Registry::default().with(Exits).with(LevelFilter::INFO);
-    assert!(timeout(SECOND, lock.acquire().with_subscriber(subscriber)).await.is_err());
-    assert_eq!(*IS_OWN_AT_EXITS.lock().unwrap(), [true, true]);
-    Ok(())
-}
-
 #[tokio::test(start_paused = true)]
 async fn candidates_and_schedulers_wait_without_a_span() -> anyhow::Result<()> {
     own_process!(Ok(()));
@@ -267,4 +225,74 @@ async fn a_subscriber_for_errors_gets_one_line_for_three_failed_attempts() -> an
         "attempt 3 of a for 2026-01-01T01:00:00Z failed: \"no report: disk full\" lock=\"a\"\n"
     );
     Ok(())
+}
+
+/// Returns a call that is waiting for a lock, and the hold that blocks it.
+async fn waiting_call() -> impl Sized + Send {
+    let store = Store::new();
+    let holder = store.client().lock("a").unwrap().acquire().await.unwrap();
+    let lock = store.client().lock("a").unwrap();
+    let mut call = Box::pin(async move { lock.acquire().await });
+    assert!(timeout(SECOND / 100, &mut call).await.is_err());
+    (call, holder)
+}
+
+/// The subscriber's own thread-local values are created later than `LAST`, and so destroyed before it.
+#[test]
+fn a_wait_can_end_at_the_exit_of_its_thread() {
+    thread_local!(static LAST: Cell<Option<Box<dyn Any>>> = const { Cell::new(None) });
+    fn exit_thread_with(create: impl FnOnce() -> Box<dyn Any> + Send) {
+        let body = || {
+            LAST.set(None);
+            let value = create();
+            info_span!("request").in_scope(|| info!("exiting"));
+            LAST.set(Some(value));
+        };
+        thread::scope(|threads| threads.spawn(body).join().unwrap());
+    }
+
+    static PANICS: AtomicUsize = AtomicUsize::new(0);
+    own_process!();
+    // A runtime catches the panic of a task that it drops.
+    std::panic::set_hook(Box::new(|panic| {
+        PANICS.fetch_add(1, Relaxed);
+        eprintln!("{panic}");
+    }));
+    tracing_subscriber::fmt().with_span_events(FmtSpan::ACTIVE).with_writer(io::sink).init();
+    exit_thread_with(|| {
+        let runtime = current_thread_runtime();
+        let call = runtime.block_on(waiting_call());
+        runtime.spawn(async move { std::future::pending::<()>().map(|()| drop(call)).await });
+        Box::new(runtime)
+    });
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    exit_thread_with(|| Box::new(runtime.block_on(waiting_call())));
+    let from_other_thread = runtime.block_on(waiting_call());
+    exit_thread_with(|| Box::new(from_other_thread));
+    assert_eq!(PANICS.load(Relaxed), 0);
+}
+
+#[test]
+fn the_writer_of_a_scoped_subscriber_can_wait_for_a_lock() {
+    own_process!();
+    let client = Store::new().blocking_builder().connect().unwrap();
+    let lock = client.lock("log").unwrap().max_wait(SECOND / 100);
+    // On another thread, so that the waits below log no warning about a deadlock.
+    let _holder = thread::scope(|threads| threads.spawn(|| lock.acquire().unwrap()).join().unwrap());
+    let wait = move || assert!(lock.acquire().is_busy());
+    let log = Log::default();
+    let writer = {
+        let wait = wait.clone();
+        let log = log.clone();
+        move || {
+            wait();
+            log.clone()
+        }
+    };
+    tracing::subscriber::with_default(tracing_subscriber::fmt().with_writer(writer).finish(), || {
+        // `tracing` would disable the span for good if it first met it inside the writer.
+        wait();
+        info!("paid");
+    });
+    assert!(log.take().contains("paid"));
 }

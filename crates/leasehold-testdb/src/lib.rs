@@ -13,6 +13,7 @@
     reason = "only the tests of this workspace use these items"
 )]
 
+pub mod crash;
 pub mod databases;
 pub mod fence_check;
 pub mod galera;

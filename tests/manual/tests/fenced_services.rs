@@ -4,6 +4,7 @@ use std::fs;
 use std::pin::pin;
 
 use leasehold::Token;
+use leasehold_testdb::crash::SuspendedWalWriter;
 use leasehold_testdb::databases::{self, wait_until_blocked};
 use leasehold_testkit::eventually;
 use sqlx::{ConnectOptions as _, PgPool, query_scalar, raw_sql};
@@ -68,6 +69,12 @@ impl Service {
             .await
     }
 
+    async fn get(&self, order: u32, token: &Token) -> (u16, String) {
+        self.instance
+            .exchange(&format!("GET /orders/{order}/state"), &format!("Fence-Token: {token}\r\n"), "")
+            .await
+    }
+
     /// Sends the state `slow` for order 42, and ends that request once `write_started` completes.
     async fn abandon<T>(&self, end: End, write_started: impl Future<Output = T>) -> T {
         let side = if let End::Timeout(side) = end { side } else { "none" };
@@ -99,6 +106,8 @@ impl Service {
         assert_eq!(self.put(42, &current, "new").await, 204);
         assert_eq!(self.put(42, &former, "stale").await, 412);
         assert_eq!(self.put(43, &current, "misplaced").await, 400);
+        assert_eq!(self.get(43, &current).await.0, 400);
+        assert_eq!(self.get(43, &self.next_token(43).await).await.0, 404);
         assert_eq!(self.instance.status_of("PUT /orders/42/state").await, 428);
     }
 
@@ -139,6 +148,30 @@ async fn an_abandoned_write_behind_a_gate_does_not_overwrite_the_next_holders() 
         service.write_next(write.succeed()).await;
         assert_eq!(service.file_after_slow_write().await, "new", "{end:?}");
     }
+}
+
+#[tokio::test]
+async fn a_read_keeps_the_former_holder_out_through_a_crash_of_the_database() {
+    let Some((pool, _database)) = databases::dedicated_postgres().await else { return };
+    let service = Service::on_database(&pool).await;
+    let former = service.next_token(42).await;
+    assert_eq!(service.put(42, &former, "paid").await, 204);
+
+    let suspended = SuspendedWalWriter::new(&pool).await;
+    assert_eq!(service.get(42, &service.next_token(42).await).await, (200, "paid".to_owned()));
+    suspended.crash(&pool).await;
+    assert_eq!(service.put(42, &former, "stale").await, 412);
+}
+
+#[tokio::test]
+async fn a_read_behind_a_gate_waits_for_the_former_holders_write() {
+    let service = Service::start(Program::GatedService, "WAIT_SECONDS", "600").await;
+    let write = service.abandon(End::HangUp, service.setup.work.started("order-42")).await;
+    let token = service.next_token(42).await;
+    let mut read = pin!(service.get(42, &token));
+    assert!(timeout(QUIET_TIME, &mut read).await.is_err());
+    write.succeed().await;
+    assert_eq!(read.await, (200, "slow".to_owned()));
 }
 
 #[tokio::test]

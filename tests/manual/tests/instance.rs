@@ -56,13 +56,19 @@ impl Instance {
 
     /// Like [`Self::status_of`], with a body and with headers, each of which ends its line.
     pub(crate) async fn send(&self, request: &str, headers: &str, body: &str) -> u16 {
+        self.exchange(request, headers, body).await.0
+    }
+
+    /// Like [`send`](Self::send), but also returns the body of the response.
+    pub(crate) async fn exchange(&self, request: &str, headers: &str, body: &str) -> (u16, String) {
         eventually("the server listens", TIMEOUT, async || self.is_listening().await).await;
         let mut connection = TcpStream::connect(&self.address).await.unwrap();
         let request = format!("{request} HTTP/1.0\r\n{headers}Content-Length: {}\r\n\r\n{body}", body.len());
         connection.write_all(request.as_bytes()).await.unwrap();
         let mut reply = String::new();
         in_time("the web server replies", connection.read_to_string(&mut reply)).await.unwrap();
-        reply.split(' ').nth(1).expect("the server has sent no reply").parse().unwrap()
+        let status = reply.split(' ').nth(1).expect("the server has sent no reply").parse().unwrap();
+        (status, reply.split_once("\r\n\r\n").unwrap_or_default().1.to_owned())
     }
 
     pub(crate) async fn stopped_listening(&self) {

@@ -68,21 +68,35 @@ impl fmt::Debug for Locks {
 
 /// The receiver of pushes. It runs in the task that reads them, which saves a wake-up per hand-over.
 #[derive(Clone, Default)]
-pub(crate) struct PushHandler(Arc<OnceLock<Box<Handler>>>);
+pub(crate) struct PushHandler(Arc<Callbacks>);
 
-type Handler = dyn Fn(Push) + Send + Sync;
+#[derive(Default)]
+struct Callbacks {
+    handle: OnceLock<Box<dyn Fn(Push) + Send + Sync>>,
+    has_waiters: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
+}
 
 impl PushHandler {
     /// Sets the push handler. Later calls are ignored, and earlier pushes are dropped.
     ///
     /// The handler must not block or panic, because other pushes wait for it.
     pub(crate) fn set(&self, handler: impl Fn(Push) + Send + Sync + 'static) {
-        let _ = self.0.set(Box::new(handler));
+        let _ = self.0.handle.set(Box::new(handler));
     }
 
     pub(crate) fn notify(&self, push: Push) {
-        if let Some(handler) = self.0.get() {
+        if let Some(handler) = self.0.handle.get() {
             handler(push);
         }
+    }
+
+    /// Sets the function that answers [`has_waiters`](Self::has_waiters). Later calls are ignored.
+    pub(crate) fn set_has_waiters(&self, has_waiters: impl Fn() -> bool + Send + Sync + 'static) {
+        let _ = self.0.has_waiters.set(Box::new(has_waiters));
+    }
+
+    /// Returns whether any call of the client is waiting in a queue. This locks the engine's table.
+    pub(crate) fn has_waiters(&self) -> bool {
+        self.0.has_waiters.get().is_some_and(|has_waiters| has_waiters())
     }
 }

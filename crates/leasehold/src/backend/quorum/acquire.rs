@@ -7,10 +7,9 @@ use futures_util::future::{join, try_join};
 
 use super::cleanup::MemberCleanup;
 use super::error::no_majority;
-use super::fan_out::fan_out;
 use super::state::QuorumState;
 use super::votes::{Dissent, Votes};
-use super::{inspect, repair, voting};
+use super::{fan_out, inspect, repair, voting};
 use crate::backend::api::{
     Acquire, AcquireReply, BackendError, BackendErrorKind, Claim, Found, Mode, Ownership, Reply, Result,
     ServerTime, Ticket, Timeout,
@@ -239,12 +238,8 @@ async fn require_reachable_majority(quorum: &Arc<QuorumState>, timeout: Duration
     if !quorum.blocks_majority(unconfirmed) {
         return Ok(());
     }
-    let key = quorum.probe_key()?;
     let mut failures = Votes::default();
-    let mut replies = fan_out(quorum, silent, |_, backend| {
-        let key = key.clone();
-        async move { backend.inspect(&key, timeout).await }
-    });
+    let mut replies = fan_out::probe(quorum, silent, &quorum.probe_key()?, timeout);
     while quorum.blocks_majority(unconfirmed) {
         match replies.next().await {
             Some((_, Ok(_))) => unconfirmed -= 1,

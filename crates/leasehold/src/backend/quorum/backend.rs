@@ -14,7 +14,7 @@ use super::error::no_majority;
 use super::member::Member;
 use super::state::QuorumState;
 use super::votes::Votes;
-use super::{acquire, inspect, release, renew};
+use super::{acquire, inspect, release, renew, silence};
 use crate::backend::api::{
     Acquire, AcquireReply, Admit, Backend, BackendError, Call, Capabilities, Claim, Delivery, Describe, Mode,
     Ownership, Page, Position, Priority, RaiseToken, Release, ReleaseReply, Renew, Reply, RequestStop,
@@ -46,7 +46,6 @@ impl Quorum {
         let mut connector = connector.clone();
         // Only a majority can decide that a hold is lost, so one server's invalidation is of no use.
         connector.config.track_changes = false;
-        connector.config.is_in_quorum = true;
         endpoints.sort_by(|a, b| a.address().cmp(b.address()));
         let addresses: Vec<_> = endpoints.iter().map(Endpoint::address).collect();
         let members = addresses
@@ -79,6 +78,10 @@ impl Quorum {
         }
         if connected < state.majority {
             return Err(no_majority(&state.members, &failures).without_effect());
+        }
+        // With too long a prefix, there is no such key, and no lock either.
+        if let Ok(probe_key) = state.probe_key() {
+            state.connector.background.spawn(silence::run(state.clone(), probe_key));
         }
         Ok(Arc::new(quorum))
     }

@@ -1,6 +1,7 @@
 //! Sends one request to several servers.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
@@ -8,6 +9,8 @@ use futures_util::stream::FuturesUnordered;
 
 use super::state::QuorumState;
 use crate::backend::api::{Result, Voter};
+use crate::base::Keys;
+use crate::types::Seen;
 
 type ServerResult<T> = (usize, Result<T>);
 
@@ -41,6 +44,19 @@ pub(super) fn fan_out<T: Send + 'static, F: Future<Output = Result<T>> + Send + 
         })
     });
     Replies { quorum: quorum.clone(), pending: pending.collect() }
+}
+
+/// Inspects `key` on each of the servers, to learn which of them reply.
+pub(super) fn probe(
+    quorum: &Arc<QuorumState>,
+    servers: impl IntoIterator<Item = usize>,
+    key: &Keys,
+    timeout: Duration,
+) -> Replies<Seen> {
+    fan_out(quorum, servers, |_, backend| {
+        let key = key.clone();
+        async move { backend.inspect(&key, timeout).await }
+    })
 }
 
 impl<T: Send + 'static> Replies<T> {

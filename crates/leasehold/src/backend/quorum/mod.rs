@@ -22,6 +22,7 @@ mod owners;
 mod release;
 mod renew;
 mod repair;
+mod silence;
 mod state;
 mod votes;
 mod voting;

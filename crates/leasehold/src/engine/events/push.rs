@@ -22,6 +22,10 @@ const BATCH_SPACING: Duration = Duration::from_millis(2);
 
 /// Sets the push handler. It holds a weak reference, so that the backend's tasks do not keep the client alive.
 pub(crate) fn register(context: &Arc<Context>, pushes: &PushHandler) {
+    let weak = Arc::downgrade(context);
+    pushes.set_has_waiters(move || {
+        weak.upgrade().is_some_and(|context| !context.table().waitlist.locks().is_empty())
+    });
     let context = Arc::downgrade(context);
     pushes.set(move |push| {
         if let Some(context) = context.upgrade() {

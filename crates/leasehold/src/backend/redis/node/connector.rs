@@ -65,6 +65,8 @@ pub(crate) struct Connector {
     pub(crate) rng: Arc<Rng>,
     /// Notified at every sign that a primary may have been replaced.
     pub(crate) trouble: Arc<Notify>,
+    /// Notified when the reply to a ping of a push connection is overdue. Only a quorum waits for this.
+    pub(crate) silence: Arc<Notify>,
     /// A waiter has requested push messages.
     pub(crate) wants_push: Arc<AtomicBool>,
 }
@@ -83,6 +85,7 @@ impl Connector {
             dialer,
             rng: Arc::new(Rng::new(client.as_u64_pair().0)),
             trouble: Arc::default(),
+            silence: Arc::default(),
             wants_push: Arc::default(),
         }
     }
@@ -129,6 +132,7 @@ impl Connector {
             dialer,
             rng,
             trouble,
+            silence,
             wants_push,
         } = self.clone();
         let (ack_jobs, ack_queue) = mpsc::unbounded_channel();
@@ -161,6 +165,7 @@ impl Connector {
             tracking: TrackingTarget::default(),
             keys_to_track,
             pushes: pushes.clone(),
+            silence,
             config,
         });
         if state.config.is_cluster {

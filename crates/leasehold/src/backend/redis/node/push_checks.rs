@@ -7,7 +7,6 @@ use futures_util::future::join;
 use tokio::time::{sleep, timeout};
 
 use super::state::NodeState;
-use crate::backend::api::Push;
 use crate::backend::redis::conn::Client;
 
 /// Subscribes, and waits for the server to confirm it. The connection must be closed after an error.
@@ -25,14 +24,12 @@ pub(super) async fn subscribe(state: &NodeState, client: &Client, limit: Duratio
 /// Pings the server. A missing reply counts only once the server has replied on a command connection, because a new
 /// connection would only add to the load of a slow server.
 ///
-/// A server that has vanished never replies. In a quorum, an overdue ping therefore also causes one recheck, which moves
-/// the waiters to the next server. The connection stays open, because without it every waiter of a slow server would poll.
+/// A server that has vanished never replies. An overdue ping is therefore also reported, so that a quorum can move its
+/// waiters to the next server. The connection stays open, because without it every waiter of a slow server would poll.
 pub(super) async fn is_alive(state: &NodeState, client: &Client) -> bool {
     let server_replies = async {
         sleep(state.command_timeout()).await;
-        if state.config.is_in_quorum {
-            state.pushes.notify(Push::Missed);
-        }
+        state.silence.notify_one();
         while state.command("PING", Vec::new()).await.is_err() {
             sleep(state.command_timeout()).await;
         }

@@ -8,7 +8,7 @@ use fred::bytes::Bytes;
 use fred::error::Error;
 use fred::types::Value;
 use parking_lot::Mutex;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -66,6 +66,8 @@ pub(super) struct NodeState {
     /// Sends the keys of renewed holds to the tracking task.
     pub(super) keys_to_track: mpsc::Sender<Vec<Bytes>>,
     pub(super) pushes: PushHandler,
+    /// See `Connector::silence`.
+    pub(super) silence: Arc<Notify>,
     /// The user may not run `CLIENT KILL`.
     pub(super) kill_denied: AtomicBool,
     /// How long it took to open the latest connection.

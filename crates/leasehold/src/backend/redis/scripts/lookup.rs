@@ -17,6 +17,7 @@ pub(crate) fn find_script(script: &[u8]) -> Option<(&'static str, &'static str)>
         ("acquire_all", &SCRIPTS.acquire_all),
         ("adopt", &SCRIPTS.adopt),
         ("change", &SCRIPTS.change),
+        ("inspect", &SCRIPTS.inspect),
         ("unvote", &SCRIPTS.unvote),
     ];
     let (name, found) =

@@ -4,9 +4,9 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::{debug, info, warn};
+use tracing::{Span, debug, info, warn};
 
-use super::wait_span::WaitSpan;
+use super::wait_span;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::{Moment, OwnerId, metrics};
 use crate::engine::context::Context;
@@ -76,7 +76,7 @@ pub(crate) struct Acquisition<'a> {
     /// The lock was found taken, so the metrics count this acquisition as a waiter.
     is_blocked: bool,
     /// The `wait` span, which is open while the call counts as a waiter.
-    wait_span: Option<WaitSpan>,
+    wait_span: Option<Box<Span>>,
     /// When the call began, for the elapsed time in errors and logs.
     pub(super) started: Moment,
     /// This value must still clean up after the owner. Cleared when the owner leaves or its hold starts.
@@ -262,7 +262,7 @@ impl<'a> Acquisition<'a> {
     pub(crate) fn mark_blocked(&mut self) {
         if !std::mem::replace(&mut self.is_blocked, true) && !self.is_delegate {
             metrics::waiters_changed(&self.spec.class, 1);
-            self.wait_span = WaitSpan::open(self.spec);
+            self.wait_span = wait_span::open(self.spec);
             // One task often runs many calls of a semaphore, as with `join_all`, and they wait for each other.
             // `nested_permit` warns of those that are nested.
             let Spec { keys, share, .. } = &**self.spec;

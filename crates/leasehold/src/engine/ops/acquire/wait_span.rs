@@ -1,33 +1,20 @@
 //! The `tracing` span of a call that has to wait.
 
 use tracing::level_filters::LevelFilter;
-use tracing::{Span, dispatcher, info_span};
+use tracing::{Span, info_span};
 
 use crate::engine::state::Spec;
 
-/// A span that shows the length of a wait. The call's events stay in the caller's span.
+/// Opens the span, unless it is disabled. It is boxed to keep a waiter small.
 ///
-/// It is entered briefly when it opens and when it closes. Some subscribers measure a span from its first entry, and others
-/// end it at its last exit.
-pub(super) struct WaitSpan(Box<Span>);
-
-impl WaitSpan {
-    /// Opens the span, unless it is disabled. It is boxed to keep a waiter small.
-    pub(super) fn open(spec: &Spec) -> Option<Self> {
-        // Without a subscriber, the feature `log` of `tracing` would write a line for each wait.
-        if spec.is_standby || LevelFilter::current() < LevelFilter::INFO {
-            return None;
-        }
-        let span = info_span!(target: "leasehold::wait", "wait", lock = spec.keys.full_name());
-        drop(span.enter());
-        (!span.is_disabled()).then(|| Self(Box::new(span)))
+/// The span is never entered. It only shows the length of the wait, and the call's events stay in the caller's span.
+/// Some subscribers measure a span by its entries, and would need one when the wait ends. That can be at the exit of a thread,
+/// where entering a span panics if the subscriber's thread-local values are gone.
+pub(super) fn open(spec: &Spec) -> Option<Box<Span>> {
+    // Without a subscriber, the feature `log` of `tracing` would write a line for each wait.
+    if spec.is_standby || LevelFilter::current() < LevelFilter::INFO {
+        return None;
     }
-}
-
-impl Drop for WaitSpan {
-    fn drop(&mut self) {
-        // A cancelled call can be dropped under another subscriber. Before 0.3.21, `tracing-subscriber` would then exit one of
-        // that subscriber's spans instead.
-        self.0.with_subscriber(|(_, own)| dispatcher::with_default(own, || drop(self.0.enter())));
-    }
+    let span = info_span!(target: "leasehold::wait", "wait", lock = spec.keys.full_name());
+    (!span.is_disabled()).then(|| Box::new(span))
 }

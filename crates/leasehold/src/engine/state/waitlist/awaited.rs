@@ -146,6 +146,10 @@ impl AwaitedLocks {
         self.locks.keys().collect::<BTreeSet<_>>().into_iter()
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.locks.is_empty()
+    }
+
     /// Adds a waiter. The first waiter for a lock creates the lock's entry.
     pub(super) fn insert(&mut self, keys: &Keys, position: Position, claim_time: Duration) {
         let lock = self.locks.entry(keys.clone()).or_default();

@@ -17,15 +17,19 @@ pub(super) struct Fixture {
 
 impl Fixture {
     pub(super) fn run(layout: Layout, test: impl AsyncFn(Self)) {
-        Self::run_boxed(layout, &|fixture| Box::pin(test(fixture)));
+        Self::run_within(LONG / 2, layout, test);
     }
 
-    fn run_boxed(layout: Layout, test: &BoxedTest<'_, Self>) {
+    pub(super) fn run_within(limit: Duration, layout: Layout, test: impl AsyncFn(Self)) {
+        Self::run_boxed(limit, layout, &|fixture| Box::pin(test(fixture)));
+    }
+
+    fn run_boxed(limit: Duration, layout: Layout, test: &BoxedTest<'_, Self>) {
         World::run(0, async |world| {
             let deployment = Deployment::start(&world, layout);
             let mut process = Process::start(&world, "client", 1.0);
             process.tap.get_or_insert_default();
-            within(LONG / 2, test(Self { world, deployment, process })).await;
+            within(limit, test(Self { world, deployment, process })).await;
         });
     }
 

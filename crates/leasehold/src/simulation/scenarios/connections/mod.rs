@@ -11,6 +11,7 @@ mod push;
 mod quorum_backend;
 mod quorum_locks;
 mod quorum_queue;
+mod quorum_stalls;
 mod refusals;
 mod sentinel;
 

@@ -98,7 +98,6 @@ fn a_silence_causes_one_recheck_and_replies_cause_none() {
         };
         assert_eq!(requests_in(SECOND * 31).await, 1);
         Failure::Suspended.hit_first_server(&f);
-        // The recheck asks the first server, and then the second.
-        assert_eq!(requests_in(SECOND * 25).await, 2);
+        assert_eq!(requests_in(SECOND * 25).await, 1);
     });
 }
