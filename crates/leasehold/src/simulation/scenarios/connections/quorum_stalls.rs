@@ -143,7 +143,7 @@ fn a_stall_of_one_server_disturbs_the_waiters_only_if_it_has_the_queue() {
 /// Such a client has replies from just before the stall.
 #[test]
 fn the_waiters_of_a_busy_client_stay_in_their_queue() {
-    for (start, length) in stalls(7).chain([(ms(4_300), SECOND * 2)]) {
+    for (start, length) in stalls(7).chain([(ms(700), SECOND * 5), (ms(4_700), SECOND * 2)]) {
         Fixture::run(Quorum(3), async |f| {
             let queue = Queue::start(&f).await;
             queue.keep_clients_busy();
