@@ -77,7 +77,9 @@ async fn supervise(
     };
     summary.waited_ms = started.elapsed().as_millis();
     let hold = match entry {
-        Ok(Entry::Lock(AcquireOutcome::Guard(client, guard), attempt)) => Hold { client, guard, attempt },
+        Ok(Entry::Lock(AcquireOutcome::Guard(client, guard), attempt)) => {
+            Hold { client, guard, attempt: attempt.map(|attempt| *attempt) }
+        }
         Ok(Entry::Lock(AcquireOutcome::Signal(code), _)) => return Ok(code),
         Ok(Entry::Lock(AcquireOutcome::Busy(busy), _)) => {
             if run.conflict_exit_code != exit::OK {

@@ -81,7 +81,7 @@ pub(super) fn check_retries(slot: &Slot, retries: &Retries) -> Result<(), Failur
 
 pub(super) enum Entry {
     /// The result of the acquisition. With a guard and a slot, an attempt has started.
-    Lock(AcquireOutcome, Option<Attempt>),
+    Lock(AcquireOutcome, Option<Box<Attempt>>),
     AlreadyDone(Success),
     Paused(leasehold::Error),
 }
@@ -140,16 +140,17 @@ pub(super) async fn enter(
             break Err(failure);
         }
         delay = tokio::select! {
-            start = open.start(&guard) => match start {
-                Ok(Start::Attempt(attempt)) => {
-                    return Ok(Entry::Lock(AcquireOutcome::Guard(client, guard), Some(Attempt::new(open, attempt, None))));
-                }
-                Ok(Start::AlreadyDone(success)) => break Ok(Entry::AlreadyDone(success)),
-                Ok(Start::RetryIn(delay)) => delay,
-                Err(error) => break refused(run, error),
-            },
-            signal = next_fatal(signals) => break signal.map(interrupted),
-        };
+                   start = open.start(&guard) => match start {
+                       Ok(Start::Attempt(attempt)) => {
+                           let attempt = Box::new(Attempt::new(open, attempt, None));
+        return Ok(Entry::Lock(AcquireOutcome::Guard(client, guard), Some(attempt)));
+                       }
+                       Ok(Start::AlreadyDone(success)) => break Ok(Entry::AlreadyDone(success)),
+                       Ok(Start::RetryIn(delay)) => delay,
+                       Err(error) => break refused(run, error),
+                   },
+                   signal = next_fatal(signals) => break signal.map(interrupted),
+               };
     };
     // This waits for the release of the dropped guard.
     acquire::close(&client).await;

@@ -132,7 +132,7 @@ impl Session {
         }
         // The address of a replica may now lead to the new primary. Redis 6 wraps the word in the script's error.
         let is_demoted = result.as_ref().is_err_and(|error| error.details().contains("READONLY"));
-        if is_demoted && owned.take_turn(now) {
+        if is_demoted && owned.try_begin_reconnect(now) {
             // The first poll queues the request ahead of later commands. The rest only waits, without a time limit.
             let _ = self.client.force_reconnection().now_or_never();
         }
@@ -145,7 +145,7 @@ impl Session {
 
 impl Owned {
     /// Returns `true` at most once per [`RECONNECT_INTERVAL`].
-    fn take_turn(&mut self, now: Instant) -> bool {
+    fn try_begin_reconnect(&mut self, now: Instant) -> bool {
         let is_due = self.last_reconnect.is_none_or(|last| now.duration_since(last) >= RECONNECT_INTERVAL);
         if is_due {
             self.last_reconnect = Some(now);

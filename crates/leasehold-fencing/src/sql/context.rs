@@ -10,7 +10,7 @@ use super::claim_cache::ClaimCache;
 use super::dialect::{Dialect, Request};
 use super::isolation::Isolation;
 use super::mark_table::MarkTable;
-use super::turns::Turns;
+use super::turns::ClaimQueues;
 use crate::token::Token;
 use crate::verdict::Verdict;
 
@@ -23,7 +23,7 @@ pub(super) struct FenceContext {
     /// Whether the fence has checked that all roles find the same table.
     table_checked: Arc<AtomicBool>,
     pub(super) cache: Arc<ClaimCache>,
-    pub(super) turns: Arc<Turns>,
+    pub(super) claim_queues: Arc<ClaimQueues>,
 }
 
 impl FenceContext {

@@ -286,7 +286,7 @@ impl<DB: Dialect> SqlFence<DB> {
         self.context.table = MarkTable::in_schema(schema, DB::SYNTAX.quote);
         // The claims that a clone has made are in another table.
         self.context.cache = Arc::default();
-        self.context.turns = Arc::default();
+        self.context.claim_queues = Arc::default();
         self
     }
 

@@ -38,8 +38,8 @@ pub(super) async fn raise_mark<DB: Dialect>(
     let mut limit = request.timeout.unwrap_or(Duration::MAX);
     let mut is_first = true;
     while !context.is_confirmed(&request.token) {
-        let turn = context.turns.take(request.token.resource_arc()).await;
-        // Another task of the same hold may have had the previous turn.
+        let permit = context.claim_queues.take(request.token.resource_arc()).await;
+        // Another task of the same hold may have claimed during that wait.
         if context.is_confirmed(&request.token) {
             break;
         }
@@ -49,7 +49,7 @@ pub(super) async fn raise_mark<DB: Dialect>(
         let request = request.clone();
         // A cancelled attempt runs to its end, so even callers that never wait long get a frozen holder removed.
         let attempt = FinishOnDrop::new(async move {
-            let _turn = turn;
+            let _permit = permit;
             attempt(connection, &context, &request, wait, is_first).await
         });
         match attempt.await? {

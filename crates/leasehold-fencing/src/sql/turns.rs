@@ -8,30 +8,30 @@ use tokio::sync::OwnedMutexGuard;
 /// A first-in, first-out queue for each resource that is being claimed. Claims wait here without a connection, so a
 /// blocked resource cannot fill the pool.
 #[derive(Debug, Default)]
-pub(super) struct Turns(Mutex<HashMap<Arc<str>, Queue>>);
+pub(super) struct ClaimQueues(Mutex<HashMap<Arc<str>, Queue>>);
 
 #[derive(Debug, Default)]
 struct Queue {
     lock: Arc<tokio::sync::Mutex<()>>,
-    /// The number of claims that have or await the turn.
+    /// The number of claims that have or await the permit.
     members: usize,
 }
 
-/// Passes the turn on when it is dropped.
-pub(super) struct Turn {
-    turns: Arc<Turns>,
+/// Lets one claim use a connection, and admits the next when it is dropped.
+pub(super) struct ClaimPermit {
+    claim_queues: Arc<ClaimQueues>,
     resource: Arc<str>,
     /// `None` while the claim is still waiting.
     guard: Option<OwnedMutexGuard<()>>,
 }
 
-impl Turns {
-    pub(super) async fn take(self: &Arc<Self>, resource: Arc<str>) -> Turn {
+impl ClaimQueues {
+    pub(super) async fn take(self: &Arc<Self>, resource: Arc<str>) -> ClaimPermit {
         let lock = self.join(&resource);
         // Created before the wait, so that a cancelled claim leaves the queue.
-        let mut turn = Turn { turns: Arc::clone(self), resource, guard: None };
-        turn.guard = Some(lock.lock_owned().await);
-        turn
+        let mut permit = ClaimPermit { claim_queues: Arc::clone(self), resource, guard: None };
+        permit.guard = Some(lock.lock_owned().await);
+        permit
     }
 
     fn join(&self, resource: &Arc<str>) -> Arc<tokio::sync::Mutex<()>> {
@@ -46,9 +46,9 @@ impl Turns {
     }
 }
 
-impl Drop for Turn {
+impl Drop for ClaimPermit {
     fn drop(&mut self) {
-        let mut queues = self.turns.queues();
+        let mut queues = self.claim_queues.queues();
         let Some(queue) = queues.get_mut(&self.resource) else { return };
         queue.members -= 1;
         if queue.members == 0 {
@@ -65,13 +65,13 @@ mod tests {
 
     #[test]
     fn keeps_a_queue_only_while_it_is_used() {
-        let turns = Arc::new(Turns::default());
-        let try_take = |resource: &str| turns.take(resource.into()).now_or_never();
+        let claim_queues = Arc::new(ClaimQueues::default());
+        let try_take = |resource: &str| claim_queues.take(resource.into()).now_or_never();
         let first = try_take("a").unwrap();
         assert!(try_take("a").is_none());
         assert!(try_take("a").is_none(), "a cancelled claim does not remove the queue");
         assert!(try_take("b").is_some());
         drop(first);
-        assert!(turns.queues().is_empty());
+        assert!(claim_queues.queues().is_empty());
     }
 }

@@ -48,7 +48,7 @@ impl Barrier {
     ///
     /// A party that cancels or crashes before the barrier opens no longer counts, and the others keep waiting.
     pub async fn wait(&self) -> Result<(), Error> {
-        self.lock.wait_for_turn(None).await.map(drop)
+        self.lock.wait_to_pass(None).await.map(drop)
     }
 
     /// Waits for at most `within`. The inner result is [`Refused::PartiesMissing`] if the barrier has not opened by
@@ -58,7 +58,7 @@ impl Barrier {
     /// still count this one. With [`Duration::ZERO`] it succeeds only for the last party.
     #[doc = behaves_like!("Barrier::wait")]
     pub async fn wait_timeout(&self, within: Duration) -> Result<Result<(), Refused>, Error> {
-        Ok(Refused::PartiesMissing.unless(self.lock.wait_for_turn(Some(within)).await?))
+        Ok(Refused::PartiesMissing.unless(self.lock.wait_to_pass(Some(within)).await?))
     }
 
     /// Returns the name, including the prefix.

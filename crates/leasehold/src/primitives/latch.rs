@@ -77,7 +77,7 @@ impl Latch {
     ///
     /// This method is cancel safe.
     pub async fn wait(&self) -> Result<(), Error> {
-        self.lock.wait_for_turn(None).await.map(drop)
+        self.lock.wait_to_pass(None).await.map(drop)
     }
 
     /// Waits for at most `within`. The inner result is [`Refused::StillClosed`] if the latch has not opened by then.
@@ -86,7 +86,7 @@ impl Latch {
     /// [`Duration::ZERO`] it only checks once.
     #[doc = behaves_like!("Latch::wait")]
     pub async fn wait_timeout(&self, within: Duration) -> Result<Result<(), Refused>, Error> {
-        Ok(Refused::StillClosed.unless(self.lock.wait_for_turn(Some(within)).await?))
+        Ok(Refused::StillClosed.unless(self.lock.wait_to_pass(Some(within)).await?))
     }
 
     /// Counts down by `count`, and returns the remaining count. `u32::MAX` always opens the latch.

@@ -223,7 +223,7 @@ impl Lock {
     }
 
     /// Waits until a latch or barrier lets the caller pass. Returns `false` if `within` elapses first.
-    pub(crate) async fn wait_for_turn(&self, within: Option<Duration>) -> Result<bool, Error> {
+    pub(crate) async fn wait_to_pass(&self, within: Option<Duration>) -> Result<bool, Error> {
         let patience = within.map_or(Patience::Unlimited, Patience::Limited);
         let result = engine::pass(&self.driver.context, &self.spec, patience, None).await?;
         Ok(matches!(result, Acquired::Held(())))

@@ -21,8 +21,8 @@ use crate::base::panic;
 use crate::engine::context::Context;
 use crate::engine::events::waitlist;
 use crate::engine::ops::acquire::acquisition::Acquisition;
-use crate::engine::ops::acquire::wait::wait_for_turn;
-use crate::engine::state::waitlist::{PendingAcquire, Turn, Win};
+use crate::engine::ops::acquire::wait::wait_in_queue;
+use crate::engine::state::waitlist::{PendingAcquire, WaitEnd, Win};
 use crate::engine::state::{Crowd, Message, Spec};
 use crate::lease;
 use crate::types::{ClientHolder, ErrorKind};
@@ -153,25 +153,25 @@ async fn delegate(context: &Context, crowd: &Arc<Crowd>, spec: Arc<Spec>, is_onl
     }
     let started = context.now();
     let mut retry = 0;
-    let turn = tokio::select! {
+    let end = tokio::select! {
         biased;
-        turn = wait_for_turn(&mut delegate, None, &mut retry) => turn,
-        () = until_it_blocks_others(context, crowd, &spec) => Ok(Turn::Withdrawn),
-        () = crowd.dismiss_delegate.notified() => Ok(Turn::Withdrawn),
+        end = wait_in_queue(&mut delegate, None, &mut retry) => end,
+        () = until_it_blocks_others(context, crowd, &spec) => Ok(WaitEnd::Withdrawn),
+        () = crowd.dismiss_delegate.notified() => Ok(WaitEnd::Withdrawn),
     };
     crowd.state().remove_delegate();
     crowd.wake_task.notify_one();
     crowd.news.notify_waiters();
-    match turn {
-        Ok(Turn::Won(win)) => {
+    match end {
+        Ok(WaitEnd::Won(win)) => {
             let found_room = matches!(win, Win::Acquired(_));
             let round_trip = context.backend.status(&spec.keys).round_trip;
-            crowd.state().note_turn(found_room, context.now().since(started), round_trip);
+            crowd.state().note_hold(found_room, context.now().since(started), round_trip);
             let next = offer(context, crowd, &spec, delegate.owner.count).await;
             // A free lock with no further calls is no longer hot.
             if found_room && crowd.state().is_empty() { Next::End } else { next }
         }
-        Ok(Turn::Withdrawn | Turn::Recalled) => Next::Continue,
+        Ok(WaitEnd::Withdrawn | WaitEnd::Recalled) => Next::Continue,
         Err(error) if error.kind() == ErrorKind::QueueFull => refuse_call(context, crowd),
         // Each call gets this permanent error from its own request.
         Err(_) => Next::End,

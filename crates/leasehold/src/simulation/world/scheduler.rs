@@ -46,10 +46,10 @@ struct State {
     next_task: u64,
     /// Sorted, so that the order of wake-ups has no effect.
     ready: Vec<u64>,
-    turn: Option<u64>,
+    running: Option<u64>,
     dispatcher: Option<Waker>,
-    /// The number of turns at the latest instant.
-    turns: (Instant, u32),
+    /// The number of polls at the latest instant.
+    polls: (Instant, u32),
     panic: Option<Box<dyn Any + Send>>,
 }
 
@@ -71,9 +71,9 @@ impl Scheduler {
             tasks: BTreeMap::new(),
             next_task: 0,
             ready: Vec::new(),
-            turn: None,
+            running: None,
             dispatcher: None,
-            turns: (Instant::now(), 0),
+            polls: (Instant::now(), 0),
             panic: None,
         };
         Arc::new(Self { started: Instant::now(), state: Mutex::new(state) })
@@ -109,7 +109,7 @@ impl Scheduler {
     /// Returns the name of the process whose task has the turn.
     pub(super) fn current_process(&self) -> Option<String> {
         let state = self.state.lock();
-        Some(state.processes[state.tasks.get(&state.turn?)?.0.0].0.clone())
+        Some(state.processes[state.tasks.get(&state.running?)?.0.0].0.clone())
     }
 
     pub(super) fn spawn(
@@ -117,7 +117,7 @@ impl Scheduler {
         process: ProcessId,
         task: impl Future<Output = ()> + Send + 'static,
     ) -> JoinHandle<()> {
-        let task = self.in_turns(process, Box::pin(task));
+        let task = self.scheduled(process, Box::pin(task));
         tokio::spawn(async { task.await.unwrap_or_default() })
     }
 
@@ -125,7 +125,7 @@ impl Scheduler {
     pub(super) async fn run<F: Future + ?Sized>(self: &Arc<Self>, main: Pin<Box<F>>) -> F::Output {
         tokio::select! {
             biased;
-            Some(output) = self.in_turns(self.add_process("test"), main) => output,
+            Some(output) = self.scheduled(self.add_process("test"), main) => output,
             panic = poll_fn(|context| self.dispatch(context)) => resume_unwind(panic),
             () = tokio::time::sleep(TIME_LIMIT) => panic!("the test is still running after {TIME_LIMIT:?}"),
         }
@@ -138,7 +138,7 @@ impl Scheduler {
             return Poll::Ready(panic);
         }
         state.dispatcher = Some(context.waker().clone());
-        if state.turn.is_some() {
+        if state.running.is_some() {
             return Poll::Pending;
         }
         let can_run = |id: &u64| state.processes[state.tasks[id].0.0].1 != Status::Paused;
@@ -150,16 +150,16 @@ impl Scheduler {
         };
         if let Some(id) = chosen {
             let now = Instant::now();
-            state.turns = (now, if state.turns.0 == now { state.turns.1 + 1 } else { 0 });
+            state.polls = (now, if state.polls.0 == now { state.polls.1 + 1 } else { 0 });
             let (process, waker) = &state.tasks[&id];
             assert!(
-                state.turns.1 < MAX_POLLS_PER_INSTANT,
+                state.polls.1 < MAX_POLLS_PER_INSTANT,
                 "a task of {} spins",
                 state.processes[process.0].0
             );
             waker.iter().for_each(Waker::wake_by_ref);
             state.set_ready(id, false);
-            state.turn = Some(id);
+            state.running = Some(id);
         }
         Poll::Pending
     }
@@ -168,7 +168,7 @@ impl Scheduler {
     fn update<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let state = &mut *self.state.lock();
         let result = change(state);
-        if state.turn.is_none()
+        if state.running.is_none()
             && let Some(dispatcher) = state.dispatcher.take()
         {
             dispatcher.wake();
@@ -177,7 +177,7 @@ impl Scheduler {
     }
 
     /// Polls `future` only in its turns. The output is `None` if its process is killed or it panics.
-    fn in_turns<F: Future + ?Sized>(
+    fn scheduled<F: Future + ?Sized>(
         self: &Arc<Self>,
         process: ProcessId,
         mut future: Pin<Box<F>>,
@@ -189,14 +189,14 @@ impl Scheduler {
         });
         let task = Task { scheduler: self.clone(), id };
         let waker = Waker::from(Arc::new(MarkReady { scheduler: self.clone(), id }));
-        poll_fn(move |context| match task.begin_turn(context) {
+        poll_fn(move |context| match task.begin_poll(context) {
             None => Poll::Pending,
             Some(Status::Killed) => Poll::Ready(None),
             Some(_) => {
                 let poll =
                     catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(&mut Context::from_waker(&waker))));
                 task.scheduler.update(|state| {
-                    state.turn = None;
+                    state.running = None;
                     poll.map_or_else(
                         |panic| {
                             state.panic.get_or_insert(panic);
@@ -218,12 +218,12 @@ struct Task {
 
 impl Task {
     /// Returns the status of the task's process if the task has the turn.
-    fn begin_turn(&self, context: &Context<'_>) -> Option<Status> {
+    fn begin_poll(&self, context: &Context<'_>) -> Option<Status> {
         let mut state = self.scheduler.state.lock();
         let (process, waker) = state.tasks.get_mut(&self.id)?;
         let process = *process;
         let is_new = waker.replace(context.waker().clone()).is_none();
-        let status = (state.turn == Some(self.id)).then_some(state.processes[process.0].1);
+        let status = (state.running == Some(self.id)).then_some(state.processes[process.0].1);
         drop(state);
         // The test shares its tokio task with the dispatcher, so waking the dispatcher at every poll would never end.
         if is_new {
@@ -238,7 +238,7 @@ impl Drop for Task {
         self.scheduler.update(|state| {
             state.tasks.remove(&self.id);
             state.set_ready(self.id, false);
-            state.turn.take_if(|id| *id == self.id);
+            state.running.take_if(|id| *id == self.id);
         });
     }
 }

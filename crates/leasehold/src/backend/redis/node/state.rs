@@ -123,7 +123,7 @@ impl NodeState {
 
     /// Waits until a connection that the client can do without may be opened. During an outage only the background
     /// link tries, so that a server that comes back gives every client one connection before any gets its second.
-    pub(super) async fn wait_for_turn(&self) {
+    pub(super) async fn until_may_connect(&self) {
         if self.links.pick(Link::Background).is_none() {
             self.until_usable().await;
             let spread = self.handshake_time.lock().saturating_sub(BUSY_HANDSHAKE) * 8;

@@ -207,8 +207,8 @@ impl Subscriber<'_> {
         self.reporting_reconnects(async {
             let mut pause = pin!(async {
                 // The outage may end during the delay, or be noticed only then.
-                tokio::join!(sleep(delay), state.wait_for_turn());
-                state.wait_for_turn().await;
+                tokio::join!(sleep(delay), state.until_may_connect());
+                state.until_may_connect().await;
             });
             if timeout(OPEN_GRACE, &mut pause).await.is_err() {
                 if state.push.status() == PushStatus::Closed {

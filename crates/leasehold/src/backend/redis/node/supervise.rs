@@ -301,7 +301,7 @@ impl Supervisor<'_> {
         self.wait_for_locks().await;
         let attempt = |is_first: bool| async move {
             if self.link == Link::Foreground && !is_first {
-                state.wait_for_turn().await;
+                state.until_may_connect().await;
             }
             let started = Instant::now();
             (self.attempt().await, started)
@@ -370,7 +370,7 @@ impl Supervisor<'_> {
         {
             tokio::select! {
                 biased;
-                () = self.state.wait_for_turn() => {}
+                () = self.state.until_may_connect() => {}
                 () = calls.until_one_waits() => self.state.until_usable().await,
             }
         }

@@ -27,9 +27,9 @@ const FAILING_INTERVAL: Duration = Duration::from_millis(250);
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
 /// While an open connection replies, a reload connects to another member at most this often. The interval grows by
-/// this much with each such turn, up to [`MAX_TURNS`] times.
+/// this much with each such connection, up to [`MAX_INTERVAL_STEPS`] times.
 const CONNECT_INTERVAL: Duration = Duration::from_secs(1);
-const MAX_TURNS: u32 = 4;
+const MAX_INTERVAL_STEPS: u32 = 4;
 
 /// How long a node may take to reply before the next one is asked too, for each request in flight.
 const HEAD_START: Duration = Duration::from_millis(200);
@@ -40,7 +40,7 @@ struct Search {
     /// The last connection that was opened for a reload and has replied.
     spare: Option<(Address, Connection, ErrorDecoder)>,
     /// The number of reloads that were allowed to connect to another member.
-    turns: u32,
+    connects: u32,
 }
 
 /// Returns `true` if the map has slots, or the only known server has turned out to be a cluster node.
@@ -70,7 +70,7 @@ pub(super) async fn maintain(routes: &Routes) {
             timeout(IDLE_INTERVAL, trouble).await.is_err()
         };
         if is_routine {
-            search.lock().turns = 0;
+            search.lock().connects = 0;
         }
         if is_cluster(routes) {
             let started = Instant::now();
@@ -167,15 +167,15 @@ fn candidates(search: &mut Search, routes: &Routes, is_routine: bool) -> Vec<(Ad
     let (mut members, may_connect) = {
         let mut cluster = routes.cluster.lock();
         let now = routes.connector.now();
-        let may_connect = !is_routine && now >= cluster.next_turn;
+        let may_connect = !is_routine && now >= cluster.next_connect;
         if may_connect {
-            search.turns = MAX_TURNS.min(search.turns + 1);
+            search.connects = MAX_INTERVAL_STEPS.min(search.connects + 1);
             let jitter = routes.connector.rng.below(CONNECT_INTERVAL / 2);
-            cluster.next_turn = now + CONNECT_INTERVAL * search.turns + jitter;
+            cluster.next_connect = now + CONNECT_INTERVAL * search.connects + jitter;
         }
-        cluster.turn += usize::from(may_connect || is_routine);
+        cluster.first_member += usize::from(may_connect || is_routine);
         let mut members = cluster.members.clone();
-        members.rotate_left(cluster.turn.checked_rem(cluster.members.len()).unwrap_or(0));
+        members.rotate_left(cluster.first_member.checked_rem(cluster.members.len()).unwrap_or(0));
         (members, may_connect)
     };
     let shards = routes.shards.lock();

@@ -113,9 +113,9 @@ pub(super) struct ClusterState {
     /// The slots that have changed their owner since the engine was last notified.
     pub(super) moved: Vec<usize>,
     /// Selects the member that a reload asks first.
-    pub(super) turn: usize,
+    pub(super) first_member: usize,
     /// Until then, a reload prefers the members that need no new connection.
-    pub(super) next_turn: Moment,
+    pub(super) next_connect: Moment,
 }
 
 impl Routes {

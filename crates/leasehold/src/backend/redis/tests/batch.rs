@@ -164,10 +164,10 @@ async fn fault_f19_release_never_overtakes_a_cancelled_batched_acquire() {
     let mut admin = server.admin().await;
     let mut client = Client::new(&server).await;
     load_scripts(&server, &mut client).await;
-    for turns in 0..6 {
+    for yields in 0..6 {
         for flush in [false, true] {
             let fillers = fillers(&server, &mut client).await;
-            let name = |role: &str| keys(&server, &format!("{role}-{turns}-{flush}"));
+            let name = |role: &str| keys(&server, &format!("{role}-{yields}-{flush}"));
             let cancelled = name("left");
             let kept = name("stays");
             let spare = name("spare");
@@ -186,7 +186,7 @@ async fn fault_f19_release_never_overtakes_a_cancelled_batched_acquire() {
                 client.server.acquire(acquire_request(&cancelled, ended_owner, Mode::Try), TIMEOUT);
             let mut acquires = client.server.acquire(acquire_request(&kept, kept_owner, Mode::Try), TIMEOUT);
             poll_once(&mut [cancelled_acquire.as_mut(), acquires.as_mut()]).await;
-            for _ in 0..turns {
+            for _ in 0..yields {
                 tokio::task::yield_now().await;
             }
             drop(cancelled_acquire);
@@ -201,7 +201,7 @@ async fn fault_f19_release_never_overtakes_a_cancelled_batched_acquire() {
                 "the other acquire in the batch succeeds"
             );
             join_all(releases).await;
-            let what = format!("the lock is free (yields: {turns}, flushed: {flush})");
+            let what = format!("the lock is free (yields: {yields}, flushed: {flush})");
             eventually(&what, TIMEOUT, async || {
                 admin_call(&mut admin, &["EXISTS", cancelled.name()]).await.int() == 0
             })

@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use super::acquisition::{Acquired, Acquisition};
 use super::progress::{OnWait, Progress};
-use super::wait::{recover, wait_for_turn};
+use super::wait::{recover, wait_in_queue};
 use crate::base::{Kind, Moment};
 use crate::engine::context::Context;
 use crate::engine::ops::release::send_release;
 use crate::engine::ops::retry::may_retry;
 use crate::engine::ops::time_limit::Patience;
-use crate::engine::state::waitlist::{Failure, PendingAcquire, Purpose, Stage, Turn, Win};
+use crate::engine::state::waitlist::{Failure, PendingAcquire, Purpose, Stage, WaitEnd, Win};
 use crate::engine::state::{ReleaseJob, Spec};
 use crate::types::Error;
 
@@ -46,8 +46,8 @@ pub(crate) async fn pass(
             return Box::pin(pass_now(&mut acquisition)).await;
         }
         let mut retry = 0;
-        while let Turn::Won(win) =
-            wait_for_turn(&mut acquisition, progress.as_deref_mut(), &mut retry).await?
+        while let WaitEnd::Won(win) =
+            wait_in_queue(&mut acquisition, progress.as_deref_mut(), &mut retry).await?
         {
             if Box::pin(confirm_pass(&mut acquisition, started, &mut retry)).await? {
                 return finish(&acquisition, win).await;
@@ -117,9 +117,11 @@ async fn pass_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired<()>, Err
     loop {
         acquisition.send(purpose).await;
         match acquisition.stage()? {
-            Stage::Ready(Ok(Turn::Won(win))) => return finish(acquisition, win).await,
+            Stage::Ready(Ok(WaitEnd::Won(win))) => return finish(acquisition, win).await,
             // The reply did not let the caller pass.
-            Stage::Waiting | Stage::Withdrawing | Stage::Ready(Ok(Turn::Withdrawn | Turn::Recalled)) => {
+            Stage::Waiting
+            | Stage::Withdrawing
+            | Stage::Ready(Ok(WaitEnd::Withdrawn | WaitEnd::Recalled)) => {
                 let busy = acquisition.busy().ok_or_else(|| acquisition.no_reply_error())?;
                 return acquisition.confirm_busy(busy).await;
             }

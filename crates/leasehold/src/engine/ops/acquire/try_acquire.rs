@@ -12,7 +12,7 @@ use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::engine::context::Context;
 use crate::engine::ops::retry::may_retry;
 use crate::engine::state::Spec;
-use crate::engine::state::waitlist::{Failure, Purpose, Stage, Turn};
+use crate::engine::state::waitlist::{Failure, Purpose, Stage, WaitEnd};
 use crate::types::{Error, ErrorKind};
 
 /// Acquires the lock if it is free, and otherwise reports its holder.
@@ -61,7 +61,7 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
                 }
             },
             // The server has made the owner the holder. `accept_win` starts the hold, after a claim if it needs one.
-            Stage::Ready(Ok(Turn::Won(win))) => match accept_win(acquisition, win).await? {
+            Stage::Ready(Ok(WaitEnd::Won(win))) => match accept_win(acquisition, win).await? {
                 Accepted::Held(record) => return Ok(Acquired::Held(record)),
                 // The reply was too slow, or a claim did not succeed. The same owner repeats its request.
                 Accepted::Unconfirmed if may_retry(retry) => {}
@@ -89,7 +89,7 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
             }
             // Only a waiter reaches these stages.
             Stage::Withdrawing
-            | Stage::Ready(Ok(Turn::Withdrawn | Turn::Recalled) | Err(Failure::QueueFull)) => {
+            | Stage::Ready(Ok(WaitEnd::Withdrawn | WaitEnd::Recalled) | Err(Failure::QueueFull)) => {
                 return Err(acquisition.error(BackendError::unexpected_reply("acquire")));
             }
             // The server ignores this owner from now on, so the retry needs a new one.

@@ -1,7 +1,7 @@
 //! Waits in a lock's queue. The steps are in the order in which they happen.
 //!
 //! 1. [`join_queue`] acquires the lock or joins its queue. Calls join in the order in which their requests arrive.
-//! 2. [`next_turn`] sleeps until `events/waitlist` has given the owner a result, such as a grant.
+//! 2. [`until_wait_ends`] sleeps until `events/waitlist` has given the owner a result, such as a grant.
 //! 3. At the time limit, [`withdraw_at_limit`] asks the cleanup task to leave the queue, and the call sleeps again.
 //!    [`waitlist::handle_withdrawal_reply`] stores the holder that the reply shows, and [`waitlist::end_withdrawal`] wakes
 //!    the call.
@@ -32,7 +32,7 @@ use crate::base::{Kind, LostReason};
 use crate::engine::context::Context;
 use crate::engine::events::waitlist;
 use crate::engine::ops::nested_permit::NestedWarning;
-use crate::engine::state::waitlist::{Failure, PendingAcquire, Purpose, Turn};
+use crate::engine::state::waitlist::{Failure, PendingAcquire, Purpose, WaitEnd};
 use crate::engine::state::{Spec, Weight};
 use crate::types::{Error, ErrorKind, Phase};
 
@@ -99,7 +99,7 @@ async fn wait_within_limit(
     acquisition.result_of_limited_call(result)
 }
 
-/// Waits for the owner's turn and starts the hold. Queues again if the lease or grant turns out to be unusable. Returns
+/// Waits in the queue and starts the hold. Queues again if the lease or grant turns out to be unusable. Returns
 /// `None` if the owner has given up at the time limit.
 async fn wait_for_hold(
     acquisition: &mut Acquisition<'_>,
@@ -116,10 +116,10 @@ async fn wait_for_hold(
                 LocalWait::Dismissed => continue,
             }
         } else {
-            match wait_for_turn(acquisition, progress.as_deref_mut(), &mut retry).await? {
-                Turn::Won(win) => win,
-                Turn::Withdrawn => return Ok(None),
-                Turn::Recalled => {
+            match wait_in_queue(acquisition, progress.as_deref_mut(), &mut retry).await? {
+                WaitEnd::Won(win) => win,
+                WaitEnd::Withdrawn => return Ok(None),
+                WaitEnd::Recalled => {
                     context.table().waitlist.stop_waiting(acquisition.owner.count);
                     crowd = context.crowds.find(spec);
                     continue;
@@ -140,14 +140,14 @@ async fn wait_for_hold(
     }
 }
 
-/// Joins the queue and sleeps until it is the owner's turn.
+/// Joins the queue and sleeps until the owner's wait ends.
 ///
 /// `retry` counts the call's backoffs. The caller keeps it, so that the delay still grows if it has to queue again.
-pub(crate) async fn wait_for_turn(
+pub(crate) async fn wait_in_queue(
     acquisition: &mut Acquisition<'_>,
     mut progress: Option<&mut Progress<'_>>,
     retry: &mut u32,
-) -> Result<Turn, Error> {
+) -> Result<WaitEnd, Error> {
     loop {
         Box::pin(join_queue(acquisition)).await?;
         if acquisition.read(PendingAcquire::win)?.is_none() {
@@ -157,8 +157,8 @@ pub(crate) async fn wait_for_turn(
         if acquisition.limit.is_set() {
             Box::pin(withdraw_at_limit(acquisition, progress.as_deref_mut())).await?;
         }
-        let recovery = match next_turn(acquisition, progress.as_deref_mut()).await? {
-            Ok(turn) => return Ok(turn),
+        let recovery = match until_wait_ends(acquisition, progress.as_deref_mut()).await? {
+            Ok(end) => return Ok(end),
             Err(failure) => Box::pin(recover(acquisition, failure, retry)),
         };
         recovery.await?;
@@ -198,7 +198,7 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
             let subscribed_or_served = async {
                 tokio::select! {
                     biased;
-                    _ = next_turn(acquisition, None) => Ok(()),
+                    _ = until_wait_ends(acquisition, None) => Ok(()),
                     result = subscription => result,
                 }
             };
@@ -302,7 +302,7 @@ async fn withdraw_at_limit(
     acquisition: &mut Acquisition<'_>,
     progress: Option<&mut Progress<'_>>,
 ) -> Result<(), Error> {
-    if acquisition.limit.run(next_turn(acquisition, progress)).await.is_some() {
+    if acquisition.limit.run(until_wait_ends(acquisition, progress)).await.is_some() {
         return Ok(());
     }
     // A waiter that wants no hold may have passed without knowing it, if the push message was lost. A party that a
@@ -323,26 +323,26 @@ async fn withdraw_at_limit(
 }
 
 /// Sleeps until the owner has a result. Meanwhile, it tells `progress` of the holder, and warns of a long wait.
-fn next_turn(
+fn until_wait_ends(
     acquisition: &Acquisition<'_>,
     mut progress: Option<&mut Progress<'_>>,
-) -> impl Future<Output = Result<Result<Turn, Failure>, Error>> {
+) -> impl Future<Output = Result<Result<WaitEnd, Failure>, Error>> {
     poll_fn(move |task| {
         let Acquisition { context, spec, owner, .. } = *acquisition;
         let mut table = context.table();
         let effects = table.waitlist.on_caller_running(&spec.keys, context.now());
-        let turn = table.waitlist.poll_turn(owner.count, task.waker());
+        let result = table.waitlist.poll_wait(owner.count, task.waker());
         let busy = progress.as_ref().and_then(|_| table.waitlist.get(owner.count)?.busy().cloned());
         let long_wait = LongWait::take(acquisition, &mut table);
         waitlist::unlock_and_apply(context, table, effects);
         if let Some(warning) = long_wait {
             warning.log(acquisition);
         }
-        let turn = turn.ok_or_else(|| acquisition.closed_error())?;
-        if let (Poll::Pending, Some(progress), Some(busy)) = (&turn, &mut progress, busy) {
+        let result = result.ok_or_else(|| acquisition.closed_error())?;
+        if let (Poll::Pending, Some(progress), Some(busy)) = (&result, &mut progress, busy) {
             progress.report(&busy);
         }
-        turn.map(Ok)
+        result.map(Ok)
     })
 }
 

@@ -327,8 +327,8 @@ impl CrowdState {
         self.status.blocked_until = Moment::default();
     }
 
-    pub(crate) fn note_turn(&mut self, found_room: bool, waited: Duration, round_trip: Duration) {
-        self.limit.note_turn(found_room, waited, round_trip);
+    pub(crate) fn note_hold(&mut self, found_room: bool, waited: Duration, round_trip: Duration) {
+        self.limit.note_hold(found_room, waited, round_trip);
     }
 
     /// Records that the server has refused a delegate. Returns the call that this refuses, and the reply.

@@ -42,7 +42,7 @@ impl DelegateLimit {
     }
 
     /// Records that a delegate has got its hold after `waited`. `found_room` means that it did not have to queue.
-    pub(super) fn note_turn(&mut self, found_room: bool, waited: Duration, round_trip: Duration) {
+    pub(super) fn note_hold(&mut self, found_room: bool, waited: Duration, round_trip: Duration) {
         // A distant client's delegate spends most of its time in transit, even if it has to queue.
         if found_room || waited <= round_trip * 2 {
             self.limit = self.max.min(self.limit + 1);

@@ -139,12 +139,12 @@ pub(crate) enum Stage {
     /// The time limit has passed, but a grant is still accepted until the server replies to the withdrawal.
     Withdrawing,
     /// The caller's task must handle this result.
-    Ready(Result<Turn, Failure>),
+    Ready(Result<WaitEnd, Failure>),
 }
 
 /// What ends a wait in the server's queue.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Turn {
+pub(crate) enum WaitEnd {
     Won(Win),
     /// The time limit has passed without a grant.
     Withdrawn,
@@ -280,7 +280,7 @@ impl PendingAcquire {
     }
 
     pub(crate) fn win(&self) -> Option<Win> {
-        if let Stage::Ready(Ok(Turn::Won(win))) = self.stage { Some(win) } else { None }
+        if let Stage::Ready(Ok(WaitEnd::Won(win))) = self.stage { Some(win) } else { None }
     }
 
     pub(crate) fn has_ticket(&self) -> bool {

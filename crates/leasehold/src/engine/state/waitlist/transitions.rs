@@ -13,7 +13,7 @@ use super::awaited::{AwaitedLock, AwaitedLocks, position};
 use super::callers::Callers;
 use super::long_wait::{BlockingHold, HoldId, ReportedHolds};
 use super::pending::{
-    Failure, FullLease, Joined, PendingAcquire, Purpose, RequestEnd, ServerResidue, Stage, Turn, Win,
+    Failure, FullLease, Joined, PendingAcquire, Purpose, RequestEnd, ServerResidue, Stage, WaitEnd, Win,
 };
 use super::recheck::{Conditions, FALLBACK_DELAY, MIN_INTERVAL, RECHECK_SPACING, RecheckPolicy};
 use super::request::{Request, foreign_data_error, shows_lost_queue};
@@ -249,7 +249,7 @@ impl Waitlist {
             }
             AcquireReply::OwnerEnded => Err(Failure::Tombstoned),
         };
-        self.set_stage(owner.count, Stage::Ready(result.map(Turn::Won)));
+        self.set_stage(owner.count, Stage::Ready(result.map(WaitEnd::Won)));
         None
     }
 
@@ -286,12 +286,12 @@ impl Waitlist {
 /// Sleeping and winning.
 impl Waitlist {
     /// Returns the owner's result, or stores the caller's waker. Returns `None` if the owner has left.
-    pub(crate) fn poll_turn(&mut self, owner: u64, waker: &Waker) -> Option<Poll<Result<Turn, Failure>>> {
+    pub(crate) fn poll_wait(&mut self, owner: u64, waker: &Waker) -> Option<Poll<Result<WaitEnd, Failure>>> {
         let pending = self.owners.get_mut(&owner)?;
         match &pending.stage {
             Stage::Waiting | Stage::Withdrawing => {}
             // The reply may give the grant a safe deadline, so that the hold can start without waiting for a claim.
-            Stage::Ready(Ok(Turn::Won(Win::Granted(_)))) if pending.in_flight.is_some() => {}
+            Stage::Ready(Ok(WaitEnd::Won(Win::Granted(_)))) if pending.in_flight.is_some() => {}
             Stage::Ready(result) => return Some(Poll::Ready(result.clone())),
         }
         pending.waker = Some(waker.clone());
@@ -338,7 +338,7 @@ impl Waitlist {
         pending.granted_token = Some(token);
         pending.set_queued(false);
         let win = Win::Granted(GrantedLease { token, remaining, source });
-        let wakers = self.end_wait(owner.count, Turn::Won(win)).into_iter().collect();
+        let wakers = self.end_wait(owner.count, WaitEnd::Won(win)).into_iter().collect();
         self.expect_caller(owner.count, conditions.now);
         // If the grant is never claimed, the lock's other waiters must notice when it expires.
         Effects { wakers, ..self.recheck_within(&keys, remaining, conditions) }
@@ -361,7 +361,7 @@ impl Waitlist {
         lock.passed = lock.passed.max(Some(passed));
         let mut owners: Vec<u64> = lock.waiting_up_to(passed).collect();
         owners.retain(|owner| self.get(*owner).is_some_and(|pending| !pending.spec.share.is_hold()));
-        Effects::wake(owners.into_iter().filter_map(|owner| self.end_wait(owner, Turn::Won(Win::Passed))))
+        Effects::wake(owners.into_iter().filter_map(|owner| self.end_wait(owner, WaitEnd::Won(Win::Passed))))
     }
 
     /// Returns the deadline of a grant that is used before its claim, if the lock's anchors give a safe one.
@@ -439,7 +439,7 @@ impl Waitlist {
                 effects.release = Some(ReleaseJob::new(&pending.spec.keys, owner, ReleaseKind::Withdrawal));
                 self.set_stage(owner.count, Stage::Withdrawing);
             } else {
-                self.set_stage(owner.count, Stage::Ready(Ok(Turn::Withdrawn)));
+                self.set_stage(owner.count, Stage::Ready(Ok(WaitEnd::Withdrawn)));
             }
         }
         effects
@@ -460,7 +460,7 @@ impl Waitlist {
         let Some(pending) = self.owners.get_mut(&owner) else { return Effects::default() };
         let Stage::Withdrawing = pending.stage else { return Effects::default() };
         pending.end_withdrawal(has_left_queue);
-        Effects::wake(self.end_wait(owner, Turn::Withdrawn))
+        Effects::wake(self.end_wait(owner, WaitEnd::Withdrawn))
     }
 
     /// Keeps the owner's ticket for the next call with the same lock and share.
@@ -656,7 +656,7 @@ impl Waitlist {
         };
         let owners: Vec<u64> =
             lock.without_ticket().filter(|owner| self.get(*owner).is_some_and(is_unsent_call)).collect();
-        Effects::wake(owners.into_iter().filter_map(|owner| self.end_wait(owner, Turn::Recalled)))
+        Effects::wake(owners.into_iter().filter_map(|owner| self.end_wait(owner, WaitEnd::Recalled)))
     }
 
     /// Returns a delegate of `crowd` that can repeat its request. The search starts at the end of the queue, because the
@@ -722,8 +722,8 @@ impl Waitlist {
     }
 
     /// Gives an owner its result, and returns the waker of its caller.
-    fn end_wait(&mut self, owner: u64, turn: Turn) -> Option<Waker> {
-        self.set_stage(owner, Stage::Ready(Ok(turn)));
+    fn end_wait(&mut self, owner: u64, end: WaitEnd) -> Option<Waker> {
+        self.set_stage(owner, Stage::Ready(Ok(end)));
         self.owners.get_mut(&owner)?.waker.take()
     }
 

@@ -151,7 +151,7 @@ fn wasted_grants_make_a_lock_hot_but_only_dropped_calls_get_advice() {
             let fault = if are_dropped { Fault::Ignore } else { Fault::Fail("NOPERM no claims") };
             f.tap().plans.push(("claim", Box::new(std::iter::repeat(fault))));
             // Each call ends while it claims its grant.
-            let calls = (2..5).map(|turn| timeout(MOMENT * turn, lock.acquire()));
+            let calls = (2..5).map(|moments| timeout(MOMENT * moments, lock.acquire()));
             let hand_over = async {
                 sleep(MOMENT).await;
                 release(guard).await;

@@ -41,7 +41,7 @@ fn a_quiet_client_is_served_in_a_mild_overload() {
 }
 
 #[test]
-fn clients_take_turns_however_many_calls_they_have() {
+fn clients_alternate_however_many_calls_they_have() {
     Scene::run(Layout::Standalone, async |scene| {
         let peers = peers(&scene, 2).await;
         let [busy, busier] = [SharedResults::default(), SharedResults::default()];

@@ -245,7 +245,7 @@ fn a_caller_behind_a_dead_waiter_on_a_quorum_does_not_wait_for_a_later_holder() 
 }
 
 #[test]
-fn a_caller_on_a_quorum_keeps_its_turn_while_the_release_is_on_its_way() {
+fn a_caller_on_a_quorum_keeps_its_place_while_the_release_is_on_its_way() {
     Rig::run_with(Layout::Quorum(3), identity, async |rig| {
         let lock = rig.quorum_lock().await;
         let holder = hold(&rig.quorum_lock().await).await;

@@ -16,7 +16,8 @@ pub(super) struct Queue<T> {
     cold_names: LocalQueue<Keys>,
     /// The other names, by their latest turn.
     hot_names: LocalQueue<Keys>,
-    turns: u64,
+    /// The number of new calls that have been taken. Cold and hot names alternate.
+    taken: u64,
 }
 
 struct Name<T> {
@@ -33,7 +34,7 @@ impl<T> Default for Queue<T> {
             new_calls: HashMap::new(),
             cold_names: LocalQueue::default(),
             hot_names: LocalQueue::default(),
-            turns: 0,
+            taken: 0,
         }
     }
 }
@@ -86,9 +87,10 @@ impl<T> Queue<T> {
     }
 
     fn pop_new(&mut self, now: Moment) -> Option<T> {
-        let is_hot_turn = self.cold_names.is_empty() || (self.turns % 2 == 1 && !self.hot_names.is_empty());
-        let keys = if is_hot_turn { self.hot_names.pop(now) } else { self.cold_names.pop(now) }?;
-        self.turns += 1;
+        let takes_hot_name =
+            self.cold_names.is_empty() || (self.taken % 2 == 1 && !self.hot_names.is_empty());
+        let keys = if takes_hot_name { self.hot_names.pop(now) } else { self.cold_names.pop(now) }?;
+        self.taken += 1;
         let name = self.new_calls.get_mut(&keys)?;
         let request = name.calls.pop(now);
         if name.calls.is_empty() {

@@ -131,7 +131,7 @@ fn requeueing_waitlist() -> Waitlist {
 /// Recalls the waiters without a ticket into a crowd, and takes the next step for the caller of owner 2.
 fn recall_second_owner(waitlist: &mut Waitlist) {
     let _effects = waitlist.recall(&spec("a"));
-    assert!(matches!(waitlist.get(2).unwrap().stage(), Stage::Ready(Ok(Turn::Recalled))));
+    assert!(matches!(waitlist.get(2).unwrap().stage(), Stage::Ready(Ok(WaitEnd::Recalled))));
     waitlist.stop_waiting(2);
 }
 
