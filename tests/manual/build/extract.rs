@@ -9,10 +9,11 @@ use crate::spawn::WRAPPER;
 
 /// The pages whose `ignore` examples need other dependencies. `tests/libraries` and `tests/switching` compile them,
 /// except for the [`container_tests`].
-const PAGES_WITH_OWN_CHECK: [&str; 6] = [
+const PAGES_WITH_OWN_CHECK: [&str; 7] = [
     "docs/fencing.md",
-    "docs/handlers.md",
+    "docs/reference/actix-web.md",
     "docs/reference/monitoring.md",
+    "docs/reference/sql.md",
     "docs/reference/switching.md",
     "docs/reference/testcontainers.md",
     "docs/reference/tokens.md",

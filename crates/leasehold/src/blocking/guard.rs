@@ -268,7 +268,7 @@ impl Guard {
         get fn owner() -> Owner;
         /// Gives the hold to another process, which adopts it. Sends nothing.
         get fn hand_off() -> Result<HandOff, Error>;
-        /// Moves the end of the hold to `duration` from now, if that is later.
+        /// Moves the end of the lease to `duration` from now, if that is later.
         wait fn extend_to(duration: Duration) -> Duration;
         /// Turns a writer into a reader.
         wait fn downgrade() -> ();

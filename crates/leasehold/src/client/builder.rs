@@ -275,7 +275,7 @@ impl<C> ClientBuilder<C> {
     /// gets a turn. After an unlock in Java, leasehold's first waiter races with Java's threads. If it keeps losing, it
     /// sends requests without a pause for 100 ms in every 300 ms.
     ///
-    /// The manual's page "Limits and cost with Redisson" has the measurements.
+    /// The manual's page "Sharing locks with Redisson" says which waiters a release wakes, and lists the other limits.
     pub fn redisson(mut self) -> Self {
         self.options.node.redisson = true;
         self

@@ -29,9 +29,7 @@ use crate::types::{Busy, Error, HandOff, Refused, Remaining, limits};
 ///
 /// The lock stays taken until its lease expires if the process ends through `process::exit` or a fatal signal. The same
 /// can happen if the guard is dropped after the last runtime has shut down, because nothing then waits for the release.
-///
-/// A platform that freezes a function after its reply, as AWS Lambda does, can delay the release of a dropped guard until
-/// its lease expires. Await `release` there, or use [`Lock::run`](crate::Lock::run).
+/// The [guide](crate::guide#shutdown) also covers platforms that freeze a process.
 ///
 /// A guard in a future is dropped with that future, even if a write is still in flight. If a timeout or a closed
 /// connection can drop the future, do the work in [`run_spawned`](Self::run_spawned).
@@ -241,9 +239,12 @@ impl Guard {
         self.held.clone()
     }
 
-    /// Moves the end of the hold to `duration` from now if that is later, and returns the remaining time.
+    /// Moves the end of the lease to `duration` from now if that is later, and returns the remaining time.
     ///
     /// A renewed hold returns to its usual lease at the next renewal that is due.
+    ///
+    /// This moves neither [`max_hold`](crate::Lock::max_hold) nor [`stall_after`](crate::Lock::stall_after). For work of
+    /// unknown length, use `stall_after` instead of `max_hold`, and call [`progress`](Held::progress) for each batch.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

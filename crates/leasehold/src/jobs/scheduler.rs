@@ -76,7 +76,6 @@ impl Lock {
 /// - A job that has no record on the server, or had another schedule, first runs at the next occurrence.
 /// - If the slot has several [attempts](Slot::attempts), any instance repeats a failed or crashed run until the next
 ///   occurrence, unless the run was [asked to stop](Lock::request_stop). [`Lock::retry_job`] allows one more attempt.
-/// - While the name is in use as a [`RwLock`], a run queues for its write side.
 /// - [`Lock::min_hold`] has no effect, and [`Lock::pause_job`] suspends the job.
 ///
 /// Failures are logged with the target `leasehold::schedule`, and [`Lock::job_status`] reports them. The last failed
@@ -85,6 +84,11 @@ impl Lock {
 /// cannot be recorded counts as failed.
 ///
 /// A run that hangs blocks all later ones, so set [`Lock::max_hold`].
+///
+/// **Do not give a job the name of a [`RwLock`].** While that is in use, a run queues for its write side. But a run that starts
+/// while no reader is there takes an exclusive lock, and readers then fail with [`ErrorKind::WrongKind`]. Give the job a name
+/// of its own, and let its work call [`RwLock::run_writing`]. A new name starts a new record, so stop the schedulers with the
+/// old name first.
 ///
 /// ```
 /// # async fn write_report(_: &str, _: leasehold::Token) -> std::io::Result<()> { Ok(()) }
@@ -97,6 +101,28 @@ impl Lock {
 /// let nightly = Slot::cron(Schedule::new("0 2 * * *", "Europe/Berlin")?);
 /// let scheduler = client.lock("lock:report")?.scheduler(nightly)?;
 /// scheduler.run(shutdown, |held, attempt| async move { write_report(&attempt.slot(), held.token()).await }).await?;
+/// # Ok(()) }
+/// ```
+///
+/// Any instance can read when the job [last succeeded](Lock::last_success). This runs a clean-up for eleven minutes:
+///
+/// ```
+/// # async fn clean_up() -> std::io::Result<()> { Ok(()) }
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// use std::time::Duration;
+///
+/// use leasehold::{Schedule, Slot};
+///
+/// let lock = client.lock("lock:clean-up")?.max_hold(Duration::from_secs(240))?;
+/// let slot = Slot::cron(Schedule::new("*/5 * * * *", "UTC")?);
+/// let shutdown = tokio::time::sleep(Duration::from_secs(11 * 60));
+/// lock.scheduler(slot)?.run(shutdown, async |_, _| clean_up().await).await?;
+///
+/// let success = lock.last_success().await?.expect("`None` means that no success is recorded");
+/// println!("last cleaned up at {:?}", success.finished_at()); // a `SystemTime`
+/// assert!(success.age() <= Duration::from_secs(5 * 60));
 /// # Ok(()) }
 /// ```
 #[doc(alias("cron", "Quartz"))]
@@ -165,6 +191,22 @@ impl Scheduler {
     /// }).await?;
     /// # assert!(slots.len() >= 2);
     /// # Ok(()) }
+    /// ```
+    ///
+    /// The closure can also own its state, such as a pool:
+    ///
+    /// ```
+    /// use leasehold::{Error, Scheduler};
+    /// use sqlx::PgPool;
+    ///
+    /// async fn purge_and_count(scheduler: Scheduler, pool: PgPool, shutdown: impl Future) -> Result<(), Error> {
+    ///     let mut total = 0;
+    ///     scheduler.run_mut(shutdown, async move |_held, _attempt| {
+    ///         total += sqlx::query("DELETE FROM sessions WHERE expires < now()").execute(&pool).await?.rows_affected();
+    ///         println!("this instance has deleted {total} sessions");
+    ///         Ok::<_, sqlx::Error>(()) // names the error type for `?`
+    ///     }).await
+    /// }
     /// ```
     #[doc = behaves_like!("Scheduler::run")]
     pub async fn run_mut<E: Display>(

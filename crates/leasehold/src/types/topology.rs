@@ -120,8 +120,8 @@ impl fmt::Display for Topology {
 /// The client never accepts a smaller count, unlike Redisson. `min-replicas-to-write` is no substitute, because it
 /// reacts only after seconds.
 ///
-/// Releases, latch counts and semaphore sizes are not acknowledged. The exception is a release that starts a
-/// `min_hold`, whose outcome is `Unknown` until the replicas have it.
+/// Releases, latch counts, semaphore sizes, requests to stop, and the pauses and granted retries of jobs are not acknowledged.
+/// The exception is a release that starts a `min_hold`, whose outcome is `Unknown` until the replicas have it.
 ///
 /// # Availability
 ///

@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-// `run` extracts this file from docs/handlers.md.
+// `run` extracts this file from docs/reference/actix-web.md.
 mod recipe {
     use super::mark_shipped;
 

@@ -9,7 +9,7 @@ use leasehold_testkit::{ACL_RULE, Builder, Cluster, Server, eventually};
 
 use crate::compat::timeout::TIMEOUT;
 
-/// The rule that `docs/redisson.md` adds for every mixed fleet.
+/// The rule that `docs/reference/acl.md` adds for every mixed fleet.
 const WAKE_RULE: &str = "&redisson_lock__channel:*";
 
 /// The rules that it adds for the `redisson` option.

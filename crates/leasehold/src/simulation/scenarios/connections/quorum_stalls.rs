@@ -90,7 +90,7 @@ impl Served {
 
 /// Returns the start and the length of each stall. The starts cover one interval between two pings.
 fn stalls(sample_step: usize) -> impl Iterator<Item = (Duration, Duration)> {
-    let starts = (1..=5).map(|step| PING_INTERVAL * step / 5 - ms(300));
+    let starts = (0..5).map(|step| ms(700) + PING_INTERVAL * step / 5);
     let cases = starts.flat_map(|start| [2, 3, 5, 8].map(|seconds| (start, SECOND * seconds)));
     test_size::sample(cases, sample_step)
 }
