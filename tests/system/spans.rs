@@ -290,7 +290,7 @@ fn the_writer_of_a_scoped_subscriber_can_wait_for_a_lock() {
         }
     };
     tracing::subscriber::with_default(tracing_subscriber::fmt().with_writer(writer).finish(), || {
-        // `tracing` would disable the span for good if it first met it inside the writer.
+        // `tracing` would disable the span permanently if it first met it inside the writer.
         wait();
         info!("paid");
     });

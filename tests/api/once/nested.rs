@@ -67,7 +67,7 @@ async fn a_nested_attempt_writes_only_the_records_of_its_slot() {
 }
 
 #[tokio::test]
-async fn an_attempt_under_the_guard_of_a_schedulers_run_is_nested() {
+async fn an_attempt_is_nested_in_a_schedulers_run_until_that_is_recorded_or_dropped() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("report").unwrap();
     let mut scheduler = lock.scheduler(cron("* * * * * *", "UTC")).unwrap();
@@ -77,6 +77,13 @@ async fn an_attempt_under_the_guard_of_a_schedulers_run_is_nested() {
     run.slot.record_failure(&run.attempt, "no disk", None).await.unwrap();
     let job = status(&lock).await;
     assert!(job.is_failed() && job.last_success().is_none(), "{job:?}");
+
+    let latest_success = async || status(&lock).await.last_success().unwrap().slot_name().unwrap().clone();
+    run.guard.scope(Box::pin(close(&lock, &named("after a result")))).await;
+    assert_eq!(latest_success().await, "after a result");
+    drop(run.guard.scope(Box::pin(scheduler.next(pending::<()>()))).await.unwrap());
+    run.guard.scope(Box::pin(close(&lock, &named("after a drop")))).await;
+    assert_eq!(latest_success().await, "after a drop");
 }
 
 #[tokio::test]

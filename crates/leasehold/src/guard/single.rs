@@ -179,9 +179,10 @@ impl Guard {
         matches!(self.entry, Entry::HasTurn { .. })
     }
 
-    /// Makes other attempts under the hold count as nested in `attempt`, until this guard is released or dropped.
-    pub(crate) fn begin_attempt(&mut self, attempt: &SlotAttempt) {
-        self.attempt = Some(self.held.record.usage().attempts.insert(attempt));
+    /// Makes other attempts under the hold count as nested in `attempt`, until this guard or the returned value is dropped.
+    pub(crate) fn begin_attempt(&mut self, attempt: &SlotAttempt) -> RunningAttempt {
+        let running = self.held.record.usage().attempts.insert(attempt);
+        self.attempt.insert(running).clone()
     }
 
     fn start_writing(&self) {

@@ -175,6 +175,8 @@ impl OpenSlot {
         held.progress();
         let record = self.hold(held)?;
         let op = SlotOp::Succeed { slot, worker: self.worker(record) };
+        // The attempt stops running when this call ends.
+        let _running = self.0.running.lock().take();
         // Set before the request. If the request fails or is cancelled, a scheduler records this failure later. If the
         // success did reach the server, the slot stays closed despite that.
         if let Some((failure, _)) = &mut *self.0.unrecorded.lock() {
@@ -240,6 +242,8 @@ impl OpenSlot {
         if (attempt.id, &attempt.slot) != (*id, &slot.id) {
             return Err(lock.invalid("the attempt did not start from this slot".to_owned()));
         }
+        // The attempt stops running when this call ends.
+        let _running = self.0.running.lock().take();
         let mut failure =
             FailedAttempt { attempt: attempt.clone(), error: Some(bounded_error(error)), exit_code };
         // The failure is stored before the request, so that a scheduler can resend it if the request fails.

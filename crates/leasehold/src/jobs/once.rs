@@ -187,7 +187,7 @@ pub struct SlotRun {
 
 impl SlotRun {
     pub(super) fn new(mut guard: Guard, slot: OpenSlot, attempt: SlotAttempt) -> Self {
-        guard.begin_attempt(&attempt);
+        *slot.0.running.lock() = Some(guard.begin_attempt(&attempt));
         Self { guard, slot, attempt }
     }
 

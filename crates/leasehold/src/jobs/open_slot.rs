@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::backend::api::{SlotOp, SlotRecords};
 use crate::base::ServerTime;
-use crate::engine;
+use crate::engine::{self, RunningAttempt};
 use crate::job_records::attempt::Retry;
 use crate::job_records::fixed_slot::FixedSlot;
 use crate::job_records::rules::start::{Refusal, StartRequest};
@@ -93,6 +93,7 @@ impl Lock {
             schedule,
             reconciled: OnceLock::new(),
             records,
+            running: Mutex::default(),
             unrecorded: Mutex::default(),
         }));
         match open.refusal(&open.0.records) {
@@ -162,6 +163,8 @@ pub(super) struct Checked {
     pub(super) reconciled: OnceLock<(FixedSlot, Option<Missed>)>,
     /// The reply to the check. It is never updated, and tells a caller whether and when to wait for the lock.
     pub(super) records: Box<SlotRecords>,
+    /// The attempt of a `SlotRun`, until its result is recorded. Other attempts under its hold are nested meanwhile.
+    pub(super) running: Mutex<Option<RunningAttempt>>,
     /// The failure to record for the latest attempt. It is kept until the server has the attempt's result, so that a
     /// scheduler can resend it after an outage. It has no error text while the work is running.
     ///
