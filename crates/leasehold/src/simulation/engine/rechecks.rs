@@ -135,8 +135,8 @@ fn interrupted_requeue_restarts() {
         rig.plan("wait", [Pass, LOADING, LOADING]);
         let sent = rig.sent_within(ONE_RECHECK).await;
         assert_eq!(sent[..6], ["wait 1", "wait 2", "wait 3"].repeat(2));
-        assert!(matches!(rig.lock.inspect().await.unwrap(), crate::Seen::Held(hold) if hold.waiters == 3));
         assert_eq!(rig.sent_within(SHORT).await, NOTHING);
+        assert!(matches!(rig.lock.inspect().await.unwrap(), crate::Seen::Held(hold) if hold.waiters == 3));
     });
 }
 
