@@ -37,7 +37,7 @@ impl OpenSlot {
     ///
     /// `held` is a hold of the lock, or the write side of a [`RwLock`](crate::RwLock) with the same name.
     ///
-    /// Other attempts under the same hold do not count as [nested](crate::Lock::once#nested-attempts) in this one, because the
+    /// Other attempts under the same hold do not count as [nested](crate::Lock::once) in this one, because the
     /// client cannot tell when its work ends. Start an attempt with `once` if its work calls `once` for the same lock.
     ///
     /// Only a primary answers, and the replicas that the client requires have the attempt when this returns. Temporary
