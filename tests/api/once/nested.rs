@@ -87,6 +87,32 @@ async fn an_attempt_is_nested_in_a_schedulers_run_until_that_is_recorded_or_drop
 }
 
 #[tokio::test]
+async fn a_schedulers_run_is_not_nested_in_its_previous_run() {
+    let server = Server::start().await;
+    let lock = client(&server).await.lock("report").unwrap();
+    let mut scheduler = lock.scheduler(cron("* * * * * *", "UTC")).unwrap();
+    let guard = acquire_free(&lock).await;
+    let _unrecorded = guard.scope(Box::pin(scheduler.next(pending::<()>()))).await.unwrap().unwrap();
+    let run = guard.scope(Box::pin(scheduler.next(pending::<()>()))).await.unwrap().unwrap();
+    run.slot.record_success(&run.guard).await.unwrap();
+    let job = status(&lock).await;
+    assert!(!job.is_failed() && job.last_success().is_some(), "{job:?}");
+}
+
+/// This is the case of a loop that spawns the work of each run.
+#[tokio::test]
+async fn an_attempt_is_nested_in_a_schedulers_run_while_the_scheduler_waits_for_the_next_one() {
+    let server = Server::start().await;
+    let lock = client(&server).await.lock("report").unwrap();
+    let mut scheduler = lock.scheduler(cron("* * * * * *", "UTC")).unwrap();
+    let run = Box::pin(scheduler.next(pending::<()>())).await.unwrap().unwrap();
+    let slot = named("nested");
+    let work = run.guard.scope(Box::pin(close(&lock, &slot)));
+    assert!(Box::pin(scheduler.next(work)).await.unwrap().is_none());
+    assert!(status(&lock).await.last_success().is_none());
+}
+
+#[tokio::test]
 async fn an_attempt_after_an_abandoned_manual_one_is_not_nested() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("report").unwrap();

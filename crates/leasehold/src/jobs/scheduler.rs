@@ -62,7 +62,7 @@ impl Lock {
         };
         // `min_hold` could keep the lock taken past the next occurrence.
         let planner = Planner::new(self.without_min_hold().for_standby(), slot, schedule);
-        Ok(Scheduler { planner, last_run: None, retries_all: false, delay: Duration::ZERO })
+        Ok(Scheduler { planner, last_run: None, run_to_end: None, retries_all: false, delay: Duration::ZERO })
     }
 }
 
@@ -133,6 +133,8 @@ pub struct Scheduler {
     planner: Planner,
     /// The slot of the latest run, kept so that `flush` can record a failure if the result did not reach the server.
     last_run: Option<OpenSlot>,
+    /// The same slot, kept until the scheduler has the lock again. Its work may still be running in another task until then.
+    run_to_end: Option<OpenSlot>,
     /// Permanent errors are retried too, because the loop has worked before or `keep_retrying` was called.
     retries_all: bool,
     /// The time before the next request, which spaces out retries. It is zero unless the previous request failed.
@@ -333,7 +335,10 @@ impl Scheduler {
             // The start is outside the `select!`. If `shutdown` cancelled it, the server could count an attempt whose
             // work never runs.
             let started = match acquired {
-                Ok(Some((slot, guard))) => start(slot, guard).await,
+                Ok(Some((slot, guard))) => {
+                    self.end_previous_run();
+                    start(slot, guard).await
+                }
                 Ok(None) => Ok(None),
                 Err(error) => Err(error),
             };
@@ -341,6 +346,7 @@ impl Scheduler {
                 Ok(Some(run)) => {
                     self.note_recovery();
                     self.last_run = Some(run.slot.clone());
+                    self.run_to_end = Some(run.slot.clone());
                     return Ok(Some(run));
                 }
                 Ok(None) => {}
@@ -399,6 +405,14 @@ impl Scheduler {
         if !std::mem::take(&mut self.delay).is_zero() {
             let name = self.planner.lock.name();
             info!(target: SCHEDULE_LOG, lock = name, "the schedule of {} has recovered", name.escape_debug());
+        }
+    }
+
+    /// Keeps the next run from counting as nested in the previous one. In the scope of an outer guard, both share a hold,
+    /// and the caller may have kept the previous run without recording its result.
+    fn end_previous_run(&mut self) {
+        if let Some(slot) = self.run_to_end.take() {
+            slot.0.running.lock().take();
         }
     }
 
