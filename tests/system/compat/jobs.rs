@@ -233,6 +233,34 @@ async fn the_old_client_makes_its_first_attempt_at_once_after_work_that_could_no
 }
 
 #[tokio::test]
+async fn the_new_client_reads_the_nested_attempts_of_the_old_one() {
+    Job::since("0.13.2", async |mut job| {
+        let named = |name| (JobSlot::new(&FixedSlot::named(name)), Slot::named(name).unwrap());
+        let (old_sent, sent) = named("sent");
+        let (old_failed, failed) = named("failed");
+        let (outer_slot, _) = night(1, 1);
+        let (owner, _) = job.old.acquire(&job.resource).await;
+        let outer = job.old.start(&owner, &outer_slot).await.attempt();
+
+        job.old.set_nested(true);
+        job.old.start(&owner, &old_sent).await.attempt();
+        job.old.succeed(&owner, &old_sent).await.success();
+        let attempt = job.old.start(&owner, &old_failed).await.attempt();
+        job.old.fail(&job.resource, &old_failed, &attempt, "nested", None).await;
+        job.old.set_nested(false);
+        job.old.fail(&job.resource, &outer_slot, &outer, "outer", None).await;
+        assert!(job.old.release(&owner).await);
+
+        let status = job.status().await;
+        assert_eq!(status.last_failure().unwrap().error(), Some("outer"));
+        assert!(status.last_success().is_none(), "{status:?}");
+        assert_eq!(skip(&job.lock, &sent).await.attempt(), 1);
+        assert_eq!(close(&job.lock, &failed).await.attempt(), 2);
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn each_version_obeys_and_ends_a_pause_of_the_other() {
     Job::per_release(async |mut job| {
         let named = |name| (JobSlot::new(&FixedSlot::named(name)), Slot::named(name).unwrap());

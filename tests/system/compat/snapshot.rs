@@ -32,6 +32,8 @@ const RELEASES: &[(&str, &str)] = &[
     ("0.7.0", "fab6d600773147f2a4d69ae803e1193f3a9ef195"),
     // Commit e91d052c. The releases 0.9.0 to 0.13.1 have the same scripts and records.
     ("0.8.0", "6d53958a875d65c4fc344011e6708d60ae35944b"),
+    // Commit b83b5d4b.
+    ("0.13.2", "22b9763d1c187be0aa37a351836fffce0d847023"),
 ];
 
 const MANIFEST: &str = "SHA1SUMS";

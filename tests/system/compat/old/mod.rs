@@ -10,6 +10,7 @@
 mod calls;
 mod reply;
 mod slots;
+mod v0_13;
 mod v0_2;
 mod v0_3;
 mod v0_4;
@@ -116,6 +117,8 @@ pub(crate) struct OldClient {
     /// The first 16 digits of the server's run ID.
     run_id: String,
     last_owner: u64,
+    /// See [`Self::set_nested`].
+    is_nested: bool,
 }
 
 impl OldClient {
@@ -124,7 +127,8 @@ impl OldClient {
         let info = connection.call(&["INFO", "server"]).await.text();
         let run_id = info.lines().find_map(|line| line.strip_prefix("run_id:")).unwrap()[..16].to_owned();
         let prefix = server.prefix().to_owned();
-        let mut client = Self { connection, subscriber: None, snapshot, prefix, run_id, last_owner: 0 };
+        let mut client =
+            Self { connection, subscriber: None, snapshot, prefix, run_id, last_owner: 0, is_nested: false };
         let mut subscriber = server.admin().await;
         subscriber.call(&["SUBSCRIBE", &client.channel(CLIENT)]).await;
         client.subscriber = Some(subscriber);

@@ -27,6 +27,7 @@ const RELEASES: &[(&str, &str)] = &[
     ("0.6.0", "9e49e9fa732b32114db93b6347f6c7c428da5083"),
     ("0.7.0", "3e1276e09ce8d1e636b5e74ad49c278b905a2d0f"),
     ("0.8.0", "7aa7a2cddcdd1619b0563f695d334932e735df6b"),
+    ("0.13.2", "de643643919db23cbd2f8192959a042d8cfe9dbd"),
 ];
 
 pub(crate) const FILE: &str = "records.json";

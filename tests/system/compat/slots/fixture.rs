@@ -22,6 +22,7 @@ const RELEASES: &[(&str, &str)] = &[
     ("0.6.0", "79c13315feb88fc99ba8692c3fe676455602174e"),
     ("0.7.0", "29801ec3105b6348efe78c61b6ae4face9915a39"),
     ("0.8.0", "b9d18578263c6f1c57451f4b6949e5ccabae8be6"),
+    ("0.13.2", "14b0ec12ff8f2922cc54c6d06e632f8bec2b05a4"),
 ];
 
 pub(crate) const FILE: &str = "slots.json";

@@ -219,7 +219,8 @@ impl OldClient {
     /// Sends a script for jobs. Returns `None` if the owner does not hold the lock.
     async fn eval_records(&mut self, script: &str, keys: &[String], args: &[&str]) -> Option<Records> {
         assert!(self.is_since_0_4(), "earlier releases have other arguments and replies");
-        let args = if self.is_since_0_5() { named_args(script, args) } else { args.to_vec() };
+        let mut args = if self.is_since_0_5() { named_args(script, args) } else { args.to_vec() };
+        args.extend(self.nested_args(script));
         Records::parse(&self.eval(script, &job_keys(keys), &args).await)
     }
 }
