@@ -14,7 +14,7 @@ use tracing::{Event, Level, Metadata, Subscriber};
 /// The captured events at info level and above. They come from the current thread and from the background
 /// tasks of clients that it creates later.
 #[derive(Clone, Default)]
-pub struct Log(Arc<Mutex<Vec<(Level, String)>>>);
+pub struct Log(Arc<Mutex<Vec<(&'static Metadata<'static>, String)>>>);
 
 thread_local! {
     static DEFAULT: RefCell<Option<DefaultGuard>> = const { RefCell::new(None) };
@@ -61,21 +61,27 @@ impl Log {
     /// Returns the lines at error level.
     #[must_use]
     pub fn errors(&self) -> Vec<String> {
-        self.at_level(Level::ERROR)
+        self.matching(|event| *event.level() == Level::ERROR)
+    }
+
+    /// Returns the lines at error level that have this target.
+    #[must_use]
+    pub fn errors_of(&self, target: &str) -> Vec<String> {
+        self.matching(|event| *event.level() == Level::ERROR && event.target() == target)
     }
 
     /// Returns the lines at warn level.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        self.at_level(Level::WARN)
+        self.matching(|event| *event.level() == Level::WARN)
     }
 
-    fn at_level(&self, wanted: Level) -> Vec<String> {
+    fn matching(&self, is_wanted: impl Fn(&Metadata<'_>) -> bool) -> Vec<String> {
         let lines = self.lines();
-        lines.iter().filter(|(level, _)| *level == wanted).map(|(_, line)| line.clone()).collect()
+        lines.iter().filter(|(event, _)| is_wanted(event)).map(|(_, line)| line.clone()).collect()
     }
 
-    fn lines(&self) -> MutexGuard<'_, Vec<(Level, String)>> {
+    fn lines(&self) -> MutexGuard<'_, Vec<(&'static Metadata<'static>, String)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -103,7 +109,7 @@ impl Subscriber for Collector {
         let mut line = Line(String::new());
         event.record(&mut line);
         if let Some(log) = &self.0 {
-            log.lines().push((*event.metadata().level(), line.0));
+            log.lines().push((event.metadata(), line.0));
         }
     }
 

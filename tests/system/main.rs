@@ -17,6 +17,7 @@ mod model;
 mod multi_lock;
 mod replication;
 mod runtimes;
+mod scheduler_errors;
 mod sentinel;
 mod smoke;
 mod spans;

@@ -189,6 +189,7 @@ async fn an_outage_is_reported_and_outlasted_but_a_wrong_password_is_fatal() {
 
     let denied = execute(every_second(&server, &[], "true").env("LEASEHOLD_PASSWORD", "wrong")).await;
     assert_eq!(denied.code, Some(77), "{denied:?}");
+    assert_eq!(denied.err.matches("rejected the user name or password").count(), 1, "{denied:?}");
 }
 
 #[tokio::test]

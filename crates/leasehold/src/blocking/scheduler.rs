@@ -49,13 +49,13 @@ impl Scheduler {
     ///
     /// # Errors
     ///
-    /// See [`Scheduler::next`](crate::Scheduler::next).
+    /// See [`Scheduler::run`](crate::Scheduler::run).
     pub fn run<E: Display>(
         mut self,
         shutdown: &CancellationToken,
         mut work: impl FnMut(Held, SlotAttempt) -> Result<(), E>,
     ) -> Result<(), Error> {
-        while let Some(run) = block_on(self.0.next(shutdown.cancelled()))? {
+        while let Some(run) = block_on(self.0.next_in_loop(shutdown.cancelled()))? {
             let attempt = run.attempt.clone();
             let held = run.guard.held();
             let result = execute(run, |held| {

@@ -154,7 +154,7 @@ impl Scheduler {
     ///
     /// # Errors
     ///
-    /// See [`next`](Self::next).
+    /// See [`next`](Self::next). The loop also logs the error that ends it as an `ERROR`, unless the client was closed.
     ///
     /// # Cancel safety
     ///
@@ -168,7 +168,7 @@ impl Scheduler {
     {
         self.planner.lock = self.planner.lock.for_work().into_owned();
         let mut shutdown = pin!(maybe_done(async { drop(shutdown.await) }));
-        while let Some(run) = self.next(&mut shutdown).await? {
+        while let Some(run) = self.next_in_loop(&mut shutdown).await? {
             self.execute(run, shutdown.as_mut(), &mut work).await;
         }
         Ok(())
@@ -218,12 +218,25 @@ impl Scheduler {
     ) -> Result<(), Error> {
         self.planner.lock = self.planner.lock.for_work().into_owned();
         let mut shutdown = pin!(maybe_done(async { drop(shutdown.await) }));
-        while let Some(run) = self.next(&mut shutdown).await? {
+        while let Some(run) = self.next_in_loop(&mut shutdown).await? {
             let work = &mut work;
             // The braces move the reference out of the closure, so that the returned future can keep borrowing it.
             self.execute(run, shutdown.as_mut(), |held, attempt| { work }(held, attempt)).await;
         }
         Ok(())
+    }
+
+    /// Like [`next`](Self::next), but also logs an error, which ends the loop. The caller of a loop in a spawned task or in
+    /// `join!` may not see that error before the shutdown.
+    pub(crate) async fn next_in_loop(&mut self, shutdown: impl Future) -> Result<Option<SlotRun>, Error> {
+        let result = self.next(shutdown).await;
+        if let Err(error) = &result
+            && error.kind() != ErrorKind::Closed
+        {
+            let name = self.planner.lock.name();
+            error!(target: SCHEDULE_LOG, lock = name, "the scheduler of {} has stopped: {error}", name.escape_debug());
+        }
+        result
     }
 
     /// Runs `work`, and keeps polling `shutdown`, which may cancel a token that the work has.
