@@ -66,14 +66,12 @@ pub(super) struct Replica {
 }
 
 /// The settings that affect locks. They are requested one at a time, because a server may lack some.
-const SETTINGS: [&str; 13] = [
+const SETTINGS: [&str; 11] = [
     "maxmemory-policy",
     "appendonly",
     "appendfsync",
     "save",
     "client-output-buffer-limit",
-    "min-replicas-to-write",
-    "timeout",
     "cluster-node-timeout",
     "cluster-require-full-coverage",
     "cluster-replica-no-failover",

@@ -140,17 +140,17 @@ pub(super) async fn enter(
             break Err(failure);
         }
         delay = tokio::select! {
-                   start = open.start(&guard) => match start {
-                       Ok(Start::Attempt(attempt)) => {
-                           let attempt = Box::new(Attempt::new(open, attempt, None));
-        return Ok(Entry::Lock(AcquireOutcome::Guard(client, guard), Some(attempt)));
-                       }
-                       Ok(Start::AlreadyDone(success)) => break Ok(Entry::AlreadyDone(success)),
-                       Ok(Start::RetryIn(delay)) => delay,
-                       Err(error) => break refused(run, error),
-                   },
-                   signal = next_fatal(signals) => break signal.map(interrupted),
-               };
+            start = open.start(&guard) => match start {
+                Ok(Start::Attempt(attempt)) => {
+                    let attempt = Box::new(Attempt::new(open, attempt, None));
+                    return Ok(Entry::Lock(AcquireOutcome::Guard(client, guard), Some(attempt)));
+                }
+                Ok(Start::AlreadyDone(success)) => break Ok(Entry::AlreadyDone(success)),
+                Ok(Start::RetryIn(delay)) => delay,
+                Err(error) => break refused(run, error),
+            },
+            signal = next_fatal(signals) => break signal.map(interrupted),
+        };
     };
     // This waits for the release of the dropped guard.
     acquire::close(&client).await;
