@@ -1,6 +1,7 @@
 // An axum service with a lock per order, background work on one elected instance, and a readiness probe.
 
 use std::error::Error;
+use std::io;
 use std::time::Duration;
 
 use axum::Router;
@@ -39,9 +40,13 @@ async fn serve(
     // thread, so see also "CPU-bound work" in the manual.
     let server = tokio::spawn(axum::serve(listener, app).with_graceful_shutdown(shutdown).into_future());
     let lead = async {
-        // `run` outlasts outages and lost terms. It fails if the server refuses, for example because it is full.
-        while let Err(error) = election.run(address, send_outbox).await {
-            tracing::error!("{error}");
+        loop {
+            // `run` outlasts outages and lost terms. It ends when the work returns, or if Redis refuses, for example
+            // because it is full. `into_result` returns the work's own error.
+            let result = async { election.run(address, send_outbox).await?.into_result() }.await;
+            if let Err(error) = result {
+                tracing::error!("cannot send the outbox: {error}");
+            }
             tokio::time::sleep(Duration::from_secs(5)).await;
         }
     };
@@ -78,7 +83,7 @@ enum ShipError {
     #[error(transparent)]
     Lock(#[from] leasehold::Error),
     #[error(transparent)]
-    Carrier(#[from] std::io::Error),
+    Carrier(#[from] io::Error),
 }
 
 impl IntoResponse for ShipError {
@@ -96,8 +101,8 @@ impl IntoResponse for ShipError {
     }
 }
 
-/// Runs on the leader until it loses its term.
-async fn send_outbox(held: Held) {
+/// Runs on the leader until it loses its term. If this returns, the instance resigns, and campaigns again after a pause.
+async fn send_outbox(held: Held) -> io::Result<()> {
     loop {
         println!("sending the outbox in term {}", held.token().sequence());
         tokio::time::sleep(Duration::from_secs(1)).await;

@@ -1,4 +1,5 @@
-// Presents a client certificate that is renewed on disk. This needs `tracing`, and a TLS feature of leasehold.
+// Presents a client certificate that is renewed on disk. This needs `tracing` with a subscriber, and a TLS feature of
+// leasehold.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};

@@ -47,6 +47,8 @@ async fn write_report(held: Held, attempt: SlotAttempt) -> std::io::Result<()> {
 #[tokio::main]
 async fn main() -> Result<()> {
     if let Some(name) = replica::name() {
+        // The scheduler reports a failed run only to the log. Standard output is the pipe to the parent.
+        tracing_subscriber::fmt().with_writer(std::io::stderr).init();
         println!("ready");
         // The parent closes standard input to stop an instance. A service would wait for `SIGTERM`.
         return serve(&std::env::var("LEASEHOLD_URL")?, &name, tokio::io::stdin().read_u8()).await;

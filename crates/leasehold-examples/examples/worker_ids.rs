@@ -38,7 +38,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         });
     }
     while let Some(result) = workers.join_next().await {
-        let _ = result??.release?;
+        result??.into_output()?;
     }
     Ok(())
 }

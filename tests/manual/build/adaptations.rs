@@ -53,7 +53,10 @@ pub(crate) const ADAPTATIONS: &[Adaptation] = &[
             MAX_HOLD,
             CLOSE,
             SHIP,
-            (r#"println!("sending the outbox"#, r#"let _ = crate::work("outbox").await; $"#),
+            (r#"println!("sending the outbox"#, r#"crate::work("outbox").await?; $"#),
+            // The work ends after one step, so that a test can let it return `Ok`.
+            ("tokio::time::sleep(Duration::from_secs(1)).await", "return Ok(())"),
+            ("Duration::from_secs(5)", "crate::retry_delay()"),
         ],
     },
     Adaptation { name: "Fencing", source: "docs/fencing.md", replacements: &[REDIS, POSTGRES] },

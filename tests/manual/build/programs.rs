@@ -70,7 +70,8 @@ fn adapt(code: &str, adaptation: &Adaptation) -> std::result::Result<String, &'s
         code = code.replace(text, &replacement.replace('$', text));
     }
     if !code.contains("fn main()") {
-        code += "#[tokio::main] async fn main() { start().await.unwrap() }";
+        // Such a file asks its reader for a subscriber. A whole program gets none, because it must install its own.
+        code += "#[tokio::main] async fn main() { tracing_subscriber::fmt().init(); start().await.unwrap() }";
     }
     Ok(code)
 }

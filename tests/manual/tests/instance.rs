@@ -45,6 +45,12 @@ impl Instance {
         if status.success() { Ok(self.output()) } else { Err(format!("{status}: {}", self.output())) }
     }
 
+    /// Waits until the output contains `text`.
+    pub(crate) async fn logged(&self, text: &str) {
+        eventually(&format!("the program logs {text:?}"), TIMEOUT, async || self.output().contains(text))
+            .await;
+    }
+
     fn output(&self) -> String {
         fs::read_to_string(&self.log).unwrap_or_default()
     }

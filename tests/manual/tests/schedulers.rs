@@ -7,9 +7,10 @@ use leasehold_testkit::eventually;
 
 use crate::instance::Instance;
 use crate::setup::Setup;
-use crate::work::Run;
+use crate::work::{FAILURE, Run};
 use crate::{Program, TIMEOUT};
 
+const REPORTS: [Program; 3] = [Program::Report, Program::ReportBesideServer, Program::RedissonReport];
 const JOB: &str = "lock:report";
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 
@@ -131,8 +132,19 @@ async fn the_report_beside_a_server_outlasts_a_deployment() {
 }
 
 #[tokio::test]
+async fn every_report_logs_the_error_of_its_work() {
+    for program in REPORTS {
+        let mut night = Night::start(program).await;
+        let attempt = night.attempt().await;
+        let running = night.take_instance_of(&attempt);
+        attempt.fail().await;
+        running.logged(FAILURE).await;
+    }
+}
+
+#[tokio::test]
 async fn every_report_finishes_after_term() {
-    for program in [Program::Report, Program::ReportBesideServer, Program::RedissonReport] {
+    for program in REPORTS {
         let mut night = Night::start(program).await;
         let attempt = night.attempt().await;
         let running = night.take_instance_of(&attempt);

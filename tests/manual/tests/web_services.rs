@@ -1,19 +1,25 @@
 //! The services that take a lock per order.
 
+use std::time::{Duration, Instant};
+
 use leasehold::Guard;
 use leasehold_testkit::eventually;
 
 use crate::instance::Instance;
 use crate::setup::Setup;
+use crate::work::FAILURE;
 use crate::{Program, QUIET_TIME, TIMEOUT};
 
 const SERVICES: [Program; 2] = [Program::Handlers, Program::AxumService];
 const SHIP: &str = "POST /orders/7/ship";
+/// The time between the end of a leader's work and its next campaign.
+const PAUSE: Duration = Duration::from_secs(1);
 
 /// Starts a service that cannot become the leader until the guard is dropped.
 async fn start(program: Program) -> (Setup, Instance, Guard) {
     let mut setup = Setup::new().await;
     setup.set("POD_IP", "127.0.0.1");
+    setup.set("RETRY_SECONDS", PAUSE.as_secs().to_string());
     setup.set("TOKIO_WORKER_THREADS", "1");
     let leader = setup.hold("lock:outbox").await;
     let service = setup.start(program);
@@ -105,6 +111,51 @@ async fn a_leader_that_computes_serves_requests_and_resigns_after_term() {
     outbox.succeed().await;
     service.exited().await.unwrap();
     assert!(setup.is_free("lock:outbox").await);
+}
+
+#[tokio::test]
+async fn leaders_whose_work_fails_log_its_error_and_keep_serving() {
+    let (setup, first, former_leader) = start(Program::AxumService).await;
+    let services = [first, setup.start(Program::AxumService), setup.start(Program::AxumService)];
+    setup.wait_for_waiters("lock:outbox", services.len()).await;
+    drop(former_leader);
+    for _ in &services {
+        setup.work.started("outbox").await.fail().await;
+    }
+    for service in &services {
+        service.logged(FAILURE).await;
+        assert_eq!(status_when_available(service, "GET /readyz").await, 200);
+    }
+}
+
+#[tokio::test]
+async fn a_leader_pauses_and_campaigns_again_after_any_result_of_its_work() {
+    let (setup, _service, former_leader) = start(Program::AxumService).await;
+    drop(former_leader);
+    let mut outbox = setup.work.started("outbox").await;
+    for fails in [true, false] {
+        let before_end = Instant::now();
+        if fails {
+            outbox.fail().await
+        } else {
+            outbox.succeed().await
+        }
+        outbox = setup.work.started("outbox").await;
+        assert!(before_end.elapsed() >= PAUSE, "fails: {fails}");
+    }
+}
+
+#[tokio::test]
+async fn a_candidate_that_the_server_refuses_logs_the_error_and_leads_later() {
+    let (setup, service, former_leader) = start(Program::AxumService).await;
+    drop(former_leader);
+    let outbox = setup.work.started("outbox").await;
+    let mut admin = setup.server.admin().await;
+    admin.call(&["CONFIG", "SET", "maxmemory", "1"]).await;
+    outbox.succeed().await;
+    service.logged("OOM").await;
+    admin.call(&["CONFIG", "SET", "maxmemory", "0"]).await;
+    setup.work.started("outbox").await;
 }
 
 #[tokio::test]

@@ -6,6 +6,9 @@ use tokio::time::timeout;
 
 use crate::{QUIET_TIME, in_time};
 
+/// The error that [`Run::fail`] makes the work return.
+pub(crate) const FAILURE: &str = "the work has failed";
+
 pub(crate) struct Work(TcpListener);
 
 impl Work {
