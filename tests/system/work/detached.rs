@@ -139,29 +139,47 @@ async fn the_warning_has_its_own_limit_of_once_a_minute() {
     assert_eq!(log.containing(DETACHED_WORK_WARNING).len(), 2);
 }
 
+/// Work that takes no lock, and loses an update if it overlaps with another call.
+async fn add_one(sum: Arc<AtomicU32>) {
+    let before = sum.load(Relaxed);
+    sleep(SECOND * 5).await;
+    sum.store(before + 1, Relaxed);
+}
+
 /// Checks the advice in "Nested calls".
 #[tokio::test(start_paused = true)]
-async fn a_later_nested_run_loses_no_update_beside_the_spawned_work() {
-    async fn add_one(lock: Lock, sum: Arc<AtomicU32>) {
-        let work = async |_| {
-            let before = sum.load(Relaxed);
-            sleep(SECOND * 5).await;
-            sum.store(before + 1, Relaxed);
-        };
-        lock.run(work).await.unwrap().into_output().unwrap();
+async fn a_later_run_of_the_dropped_calls_lock_loses_no_update() {
+    for reentry in Reentry::ALL {
+        for inner in 0..2 {
+            let locks = locks(reentry).await;
+            let sum = Arc::<AtomicU32>::default();
+            let spawned = add_one(sum.clone());
+            let calls = async {
+                give_up_on(locks[inner].run_spawned(|_| spawned)).await;
+                locks[inner].run(|_| add_one(sum.clone())).await?.into_output()
+            };
+            let work = async |held| reentry.around(&held, Box::pin(calls)).await;
+            locks[0].run(work).await.unwrap().into_result().unwrap();
+            assert_eq!(sum.load(Relaxed), 2, "{reentry:?}, lock {inner}");
+        }
     }
-    for inner in 0..2 {
-        let locks = locks(Reentry::Option).await;
+}
+
+/// Checks the same advice for a read-write lock.
+#[tokio::test(start_paused = true)]
+async fn a_later_writer_loses_no_update_of_a_dropped_writer() {
+    for outer in ["schema", "other"] {
+        let client = Reentry::Option.client(&Store::new()).await;
+        let schema = client.rw_lock("schema").unwrap();
         let sum = Arc::<AtomicU32>::default();
-        let work = async |held| {
-            let spawned = add_one(locks[0].clone(), sum.clone()).boxed();
-            give_up_on(locks[inner].run_spawned(|_| spawned)).await;
-            add_one(locks[0].clone(), sum.clone()).boxed().await;
-            held
+        let spawned = add_one(sum.clone());
+        let calls = async {
+            give_up_on(schema.write().await?.run_spawned(|_| spawned)).await;
+            schema.run_writing(|_| add_one(sum.clone())).await?.into_output()
         };
-        let held: Held = locks[0].run(work).await.unwrap().output;
-        held.ended().await;
-        assert_eq!(sum.load(Relaxed), 2);
+        let outer_lock = client.rw_lock(outer).unwrap();
+        outer_lock.run_writing(|_| Box::pin(calls)).await.unwrap().into_result().unwrap();
+        assert_eq!(sum.load(Relaxed), 2, "under {outer}");
     }
 }
 

@@ -106,8 +106,8 @@ impl Lock {
     /// starts. Cancelling later discards only the result.
     ///
     /// **If enclosing work cancels this call and continues, both run under the locks of the scope,** with the same fencing
-    /// tokens. The client logs a warning at most once a minute. It cannot do so for code that only has a guard, and drops
-    /// the whole [`scope`](Held::scope) with the call.
+    /// tokens. The client logs a warning at most once a minute. It cannot do so if code that has only a guard drops the
+    /// whole [`scope`](Held::scope) with the call, or if the work aborts a task that has its scope.
     pub async fn run_spawned<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
     where
         F: FnOnce(Held) -> W + Send + 'static,
