@@ -41,8 +41,8 @@ async fn serve(
     let server = tokio::spawn(axum::serve(listener, app).with_graceful_shutdown(shutdown).into_future());
     let lead = async {
         loop {
-            // `run` outlasts outages and lost terms. It ends when the work returns, or if Redis refuses, for example
-            // because it is full. `into_result` returns the work's own error.
+            // `run` outlasts outages and lost terms. It ends when the work returns, or if Redis refuses its first
+            // request, as when it is full. `into_result` returns the work's own error.
             let result = async { election.run(address, send_outbox).await?.into_result() }.await;
             if let Err(error) = result {
                 tracing::error!("cannot send the outbox: {error}");

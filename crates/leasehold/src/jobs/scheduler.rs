@@ -154,7 +154,7 @@ impl Scheduler {
     ///
     /// # Errors
     ///
-    /// See [`next`](Self::next). The loop also logs the error that ends it as an `ERROR`, unless the client was closed.
+    /// See [`next`](Self::next). The error is also logged at the level `ERROR`, unless the client was closed.
     ///
     /// # Cancel safety
     ///
