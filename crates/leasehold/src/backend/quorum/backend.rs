@@ -46,6 +46,7 @@ impl Quorum {
         let mut connector = connector.clone();
         // Only a majority can decide that a hold is lost, so one server's invalidation is of no use.
         connector.config.track_changes = false;
+        connector.config.is_in_quorum = true;
         endpoints.sort_by(|a, b| a.address().cmp(b.address()));
         let addresses: Vec<_> = endpoints.iter().map(Endpoint::address).collect();
         let members = addresses

@@ -43,6 +43,8 @@ pub(crate) struct NodeConfig {
     pub(crate) is_routed: bool,
     /// The node is known to be a cluster node before it connects.
     pub(crate) is_cluster: bool,
+    /// The node is one server of a quorum, so its waiters can queue on another while it does not reply.
+    pub(crate) is_in_quorum: bool,
     pub(crate) ack: Option<Ack>,
     /// Decides which lease the warning about a slow failover advises.
     pub(crate) held_by: HeldBy,
@@ -75,6 +77,7 @@ impl Default for NodeConfig {
             topology: Topology::Auto,
             is_routed: false,
             is_cluster: false,
+            is_in_quorum: false,
             ack: None,
             held_by: HeldBy::Library,
         }

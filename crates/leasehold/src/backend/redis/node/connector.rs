@@ -65,7 +65,7 @@ pub(crate) struct Connector {
     pub(crate) rng: Arc<Rng>,
     /// Notified at every sign that a primary may have been replaced.
     pub(crate) trouble: Arc<Notify>,
-    /// Notified when the reply to a ping of a push connection is overdue. Only a quorum waits for this.
+    /// Notified when a push connection opens slowly, or the reply to its ping is overdue. Only a quorum waits for this.
     pub(crate) silence: Arc<Notify>,
     /// A waiter has requested push messages.
     pub(crate) wants_push: Arc<AtomicBool>,

@@ -286,8 +286,14 @@ impl Subscriber<'_> {
     }
 
     fn start_polling(&self, status: PushStatus) {
-        if !self.state.push.status.replace(status).polls() {
-            // Existing waiters expect a message, and would sleep through their grant.
+        if self.state.push.status.replace(status).polls() {
+            return;
+        }
+        // Existing waiters expect a message, and would sleep through their grant.
+        if status == PushStatus::Opening && self.state.config.is_in_quorum {
+            // All servers may have stalled, and a recheck would then move the waiters. The quorum first waits for a majority.
+            self.state.silence.notify_one();
+        } else {
             self.handler.notify(Push::Missed);
         }
     }

@@ -55,6 +55,26 @@ fn a_waiter_gets_a_lock_that_is_released_after_its_server_has_failed() {
     }
 }
 
+/// The failure comes at many points between two pings of the push connection.
+#[test]
+fn a_waiter_with_a_round_trip_of_300_ms_moves_in_time() {
+    for failure in Failure::ALL {
+        for step in 0..11 {
+            Fixture::run(Quorum(3), async |f| {
+                // This lease is too long to cause a recheck.
+                let _guard = hold(&other_client(&f).await.renewed(LONG).unwrap()).await;
+                f.world.network().latency = 150..=150;
+                let _waiter = f.queue(&other_client(&f).await).await;
+                sleep(SECOND * 5 + ms(500) * step).await;
+                assert!(f.has(0, "{a}:queue") && !f.has(1, "{a}:queue"));
+                failure.hit_first_server(&f);
+                sleep(MOVE_TIME).await;
+                assert!(f.has(1, "{a}:queue"), "{failure:?} at step {step}");
+            });
+        }
+    }
+}
+
 #[test]
 fn waiters_keep_their_order_and_stay_ahead_of_a_newcomer() {
     for failure in Failure::ALL {

@@ -52,14 +52,14 @@ impl Queue {
         Self { guard, waiters, clients }
     }
 
-    /// Lets each waiter's client acquire and release another lock all the time.
-    fn keep_clients_busy(&self) {
+    /// Lets each waiter's client acquire and release another lock all the time, with the limit that `limit_wait` sets.
+    fn keep_clients_busy(&self, limit_wait: fn(&Lock) -> Lock, pause: Duration) {
         for (index, (process, client)) in self.clients.iter().enumerate() {
-            let lock = client.lock(&format!("other {index}")).unwrap().no_wait();
+            let lock = limit_wait(&client.lock(&format!("other {index}")).unwrap());
             process.spawn(async move {
                 loop {
                     drop(lock.run(async |_| ()).await);
-                    sleep(ms(200)).await;
+                    sleep(pause).await;
                 }
             });
         }
@@ -99,6 +99,10 @@ async fn stall(f: &Fixture, servers: Range<usize>, length: Duration) {
     f.freeze(servers.clone(), true);
     sleep(length).await;
     f.freeze(servers, false);
+}
+
+fn is_queued_only_on_first_server(f: &Fixture) -> bool {
+    [0, 1, 2].map(|server| f.has(server, "{a}:queue")) == [true, false, false]
 }
 
 #[test]
@@ -146,11 +150,28 @@ fn the_waiters_of_a_busy_client_stay_in_their_queue() {
     for (start, length) in stalls(7).chain([(ms(700), SECOND * 5), (ms(4_700), SECOND * 2)]) {
         Fixture::run(Quorum(3), async |f| {
             let queue = Queue::start(&f).await;
-            queue.keep_clients_busy();
+            queue.keep_clients_busy(Lock::no_wait, ms(200));
             sleep(start).await;
             stall(&f, 0..3, length).await;
             sleep(SECOND).await;
             queue.serve_all().await.assert_undisturbed(&format!("after {start:?} for {length:?}"));
+        });
+    }
+}
+
+/// During the stall, a call that waits for another lock begins to open a push connection to the next server.
+#[test]
+fn a_push_connection_that_opens_slowly_moves_no_waiter() {
+    for (start, length) in stalls(7) {
+        Fixture::run(Quorum(3), async |f| {
+            let queue = Queue::start(&f).await;
+            queue.keep_clients_busy(|lock| lock.max_wait(SECOND), ms(300));
+            sleep(start).await;
+            stall(&f, 0..3, length).await;
+            sleep(SECOND).await;
+            let case = format!("after {start:?} for {length:?}");
+            assert!(is_queued_only_on_first_server(&f), "{case}");
+            queue.serve_all().await.assert_undisturbed(&case);
         });
     }
 }
@@ -165,8 +186,7 @@ fn the_waiters_stay_with_a_server_that_returns_just_after_the_others() {
                 sleep(SECOND * 4).await;
                 join!(stall(&f, 0..1, length + delay), stall(&f, 1..3, length));
                 sleep(SECOND * 3).await;
-                let has_moved = (1..3).any(|server| f.has(server, "{a}:queue"));
-                assert!(f.has(0, "{a}:queue") && !has_moved, "{length:?} and {delay:?}");
+                assert!(is_queued_only_on_first_server(&f), "{length:?} and {delay:?}");
                 queue.serve_all().await.assert_undisturbed(&format!("{length:?} and {delay:?}"));
             });
         }
