@@ -141,9 +141,18 @@ impl Scope {
 
     /// Records that the work of this scope is being dropped. Only the work that drops it continues.
     fn mark_dropped(&mut self) {
-        for entry in &mut self.0 {
-            entry.is_dropped = !is_work_running(&entry.held);
-        }
+        CURRENT.with_borrow(|current| {
+            for (index, entry) in self.0.iter_mut().enumerate() {
+                // A nested scope begins with the entries of the enclosing one. Searching for each of those would take
+                // quadratic time under a large multi-lock.
+                entry.is_dropped = match current.0.get(index) {
+                    Some(enclosing) if Arc::ptr_eq(&enclosing.held.record, &entry.held.record) => {
+                        enclosing.is_dropped
+                    }
+                    _ => !is_work_running(&entry.held),
+                };
+            }
+        });
     }
 
     /// Makes this the current scope while `work` runs.
