@@ -94,18 +94,24 @@ impl<T> PendingCall<T> {
         // After its work, the task can still wait long for the reply to a release.
         !has_reported && self.own.iter().all(Held::is_held)
     }
+
+    fn warn_if_detached(&self) {
+        if self.is_spawned_work_running()
+            && let Some(held) = self.kept_holds().find(|held| scope::is_work_running(held))
+        {
+            engine::report_detached(&held.driver.context, &held.record);
+        }
+    }
 }
 
 impl<T> Drop for PendingCall<T> {
     fn drop(&mut self) {
         // Work that panics drops its calls while it is still being polled, but it does not continue.
-        if thread::panicking() || !self.is_spawned_work_running() {
+        if thread::panicking() {
             return;
         }
-        if let Some(held) = self.kept_holds().find(|held| scope::is_work_running(held)) {
-            // A `tracing` subscriber may panic.
-            panic::contain("drop", || engine::report_detached(&held.driver.context, &held.record));
-        }
+        // A `tracing` subscriber may panic at the warning, or when `is_held` logs a loss.
+        panic::contain("drop", || self.warn_if_detached());
     }
 }
 

@@ -83,6 +83,26 @@ fn multi_lock_keeps_nothing_after_a_subscriber_panic() {
     });
 }
 
+/// The client's tasks are paused, so the drop is the first to notice that a hold has expired.
+#[test]
+fn dropped_run_spawned_contains_a_subscriber_panic_at_a_loss() {
+    for (own_lease, outer_lease) in [(SECOND, LEASE), (LEASE, SECOND)] {
+        Rig::run(async |rig| {
+            let outer = rig.hold("outer", outer_lease).await;
+            let lock = rig.lock.renewed(own_lease).unwrap();
+            let mut call = Box::pin(outer.scope(lock.run_spawned(|_| sleep(LEASE))));
+            assert!(timeout(SHORT, &mut call).await.is_err());
+            let drop_call = async {
+                sleep(SECOND * 2).await;
+                Trace::current().panic_at("lock lost");
+                drop(call);
+                assert_contained(&["drop"]);
+            };
+            join!(rig.process.pause_for(SECOND * 3), drop_call);
+        });
+    }
+}
+
 #[test]
 fn subscriber_panic_while_logging_a_panic_is_contained() {
     Rig::run(async |_| {
