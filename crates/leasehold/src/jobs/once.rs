@@ -73,6 +73,13 @@ impl Lock {
     /// return its error from `work` if the job should fail with it. A nested call in the job's own slot counts as a further
     /// attempt of the job.
     ///
+    /// Give each job a lock name of its own, because jobs that share one have these problems:
+    ///
+    /// - A period of [`Slot::every`] that succeeds only in a nested call counts as missed, and the job can become overdue.
+    /// - If you join a scheduler with this method inside a scope of their lock, the scheduler's run can count as nested too.
+    ///
+    /// Jobs with different names no longer exclude each other, and a renamed job starts without records.
+    ///
     /// # Errors
     ///
     /// [`ErrorKind::Exhausted`](crate::ErrorKind::Exhausted) if all attempts of the slot have failed, and
