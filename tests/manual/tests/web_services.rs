@@ -136,9 +136,9 @@ async fn a_leader_pauses_and_campaigns_again_after_any_result_of_its_work() {
     for fails in [true, false] {
         let before_end = Instant::now();
         if fails {
-            outbox.fail().await
+            outbox.fail().await;
         } else {
-            outbox.succeed().await
+            outbox.succeed().await;
         }
         outbox = setup.work.started("outbox").await;
         assert!(before_end.elapsed() >= PAUSE, "fails: {fails}");
