@@ -75,10 +75,12 @@ impl Lock {
     ///
     /// Give each job a lock name of its own, because jobs that share one have these problems:
     ///
-    /// - A period of [`Slot::every`] that succeeds only in a nested call counts as missed, and the job can become overdue.
-    /// - If you join a scheduler with this method inside a scope of their lock, the scheduler's run can count as nested too.
+    /// - A period of [`Slot::every`] that succeeds only in a nested call counts as missed. The job can then report a lost run,
+    ///   and become overdue.
+    /// - If a scheduler and a call of this method run concurrently in one scope of their lock, as with `join!`, the
+    ///   scheduler's run can count as nested too.
     ///
-    /// Jobs with different names no longer exclude each other, and a renamed job starts without records.
+    /// However, jobs with different names do not exclude each other, and a renamed job starts without records.
     ///
     /// # Errors
     ///
