@@ -2719,3 +2719,6 @@ fn ClientBuilder_reentrant<C>(this: leasehold::ClientBuilder<C>) -> (leasehold::
 pub mod v0_13_2 {
 pub const FEATURES: &[&str] = &["leasehold-fencing/default", "leasehold-fencing/http", "leasehold-fencing/issue", "leasehold-fencing/mysql", "leasehold-fencing/object-store", "leasehold-fencing/postgres", "leasehold-fencing/redis", "leasehold-fencing/serde", "leasehold-fencing/sqlite", "leasehold-fencing/tls", "leasehold-fencing/tls-aws-lc", "leasehold-fencing/tls-ring", "leasehold-fencing/tracing", "leasehold/blocking", "leasehold/default", "leasehold/memory", "leasehold/metrics", "leasehold/schedule", "leasehold/serde", "leasehold/tls", "leasehold/tls-aws-lc", "leasehold/tls-ring", "leasehold/unix-sockets"];
 }
+pub mod v0_13_3 {
+pub const FEATURES: &[&str] = &["leasehold-fencing/default", "leasehold-fencing/http", "leasehold-fencing/issue", "leasehold-fencing/mysql", "leasehold-fencing/object-store", "leasehold-fencing/postgres", "leasehold-fencing/redis", "leasehold-fencing/serde", "leasehold-fencing/sqlite", "leasehold-fencing/tls", "leasehold-fencing/tls-aws-lc", "leasehold-fencing/tls-ring", "leasehold-fencing/tracing", "leasehold/blocking", "leasehold/default", "leasehold/memory", "leasehold/metrics", "leasehold/schedule", "leasehold/serde", "leasehold/tls", "leasehold/tls-aws-lc", "leasehold/tls-ring", "leasehold/unix-sockets"];
+}
