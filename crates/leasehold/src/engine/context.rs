@@ -12,10 +12,11 @@ use uuid::Uuid;
 
 use super::shutdown::ShutdownHooks;
 use super::state::{
-    BurstLimit, CleanupQueue, Crowds, HoldEnding, Lateness, PendingReleases, ReleaseJob, ReleaseKind,
-    ReportedOutage, SpawnedTasks, Table, UnservedCall, WarningLimit, Watches,
+    CleanupQueue, Crowds, HoldEnding, Lateness, PendingReleases, ReleaseJob, ReleaseKind, ReportedOutage,
+    SpawnedTasks, Table, UnservedCall, Watches,
 };
 use crate::backend::api::{Admit, Backend, BackendError, Priority};
+use crate::base::warning_limit::{BurstLimit, WarningLimit};
 use crate::base::{Arrival, Background, Backoff, Clock, Keys, Moment, OwnerId, Rng};
 use crate::types::{Error, ErrorKind, Phase};
 

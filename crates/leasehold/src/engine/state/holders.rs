@@ -5,7 +5,7 @@ use std::collections::hash_map::Entry;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use super::spec::Spec;
-use super::warning_limit::LockWarningLimit;
+use crate::base::warning_limit::LockWarningLimit;
 use crate::base::{Keys, Moment};
 
 /// A hash of a lock's name and a task. A collision only causes a spurious warning.

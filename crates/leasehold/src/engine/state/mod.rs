@@ -22,7 +22,6 @@ mod tests;
 mod tracked;
 mod usage;
 pub(super) mod waitlist;
-mod warning_limit;
 mod watches;
 
 pub(crate) use attempts::RunningAttempt;
@@ -42,5 +41,4 @@ pub(super) use table::{Due, Hold, Table};
 pub(super) use tracked::TRACKING_DELAY;
 pub(super) use usage::Usage;
 pub(crate) use usage::{IfAbandoned, WorkKind};
-pub(super) use warning_limit::{BurstLimit, WarningLimit};
 pub(super) use watches::{Latest, Read, Watches};

@@ -14,8 +14,8 @@ use super::spawned::Lifecycle;
 use super::spec::Spec;
 use super::tracked::Tracked;
 use super::waitlist::Waitlist;
-use super::warning_limit::LockWarningLimit;
 use crate::backend::api::Renew;
+use crate::base::warning_limit::LockWarningLimit;
 use crate::base::{Clock, LostReason, Moment, metrics};
 use crate::lease::{Schedule, Step};
 

@@ -13,9 +13,9 @@ use super::load::{Load, Weight};
 use super::pressure::Unserved;
 use super::shared_recheck::SharedRecheck;
 use crate::backend::api::Share;
+use crate::base::warning_limit::WarningLimit;
 use crate::base::{Keys, Moment, panic};
 use crate::engine::state::spec::Spec;
-use crate::engine::state::warning_limit::WarningLimit;
 use crate::lease::LeaseKind;
 
 /// The options that a delegate sends to the server, and that its calls must therefore share. The label is not among them,

@@ -5,8 +5,8 @@ use futures_util::FutureExt as _;
 use super::holders::{HolderKey, Holders};
 use super::renewal_queue::{RenewalQueue, bucket_end};
 use super::tracked::{MAX_TRACKED, Tracked};
-use super::warning_limit::{INTERVAL, LockWarningLimit};
 use super::*;
+use crate::base::warning_limit::{INTERVAL, LockWarningLimit};
 
 #[test]
 fn deadlock_warnings_are_limited_per_name_and_in_total() {

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::base::{Keys, Moment};
+use super::{Keys, Moment};
 
-pub(super) const INTERVAL: Duration = Duration::from_secs(60);
+pub(crate) const INTERVAL: Duration = Duration::from_secs(60);
 
 /// Allows one warning per minute.
 #[derive(Debug, Default)]
@@ -40,7 +40,7 @@ pub(crate) struct LockWarningLimit {
 }
 
 impl LockWarningLimit {
-    pub(super) const MAX_LOCKS: usize = 8;
+    pub(crate) const MAX_LOCKS: usize = 8;
 
     /// Returns `true`, and counts a warning, unless there were too many recent warnings or one for this lock.
     pub(crate) fn count(&mut self, keys: &Keys, now: Moment) -> bool {
