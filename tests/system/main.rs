@@ -19,6 +19,7 @@ mod replication;
 mod runtimes;
 mod scheduler_errors;
 mod sentinel;
+mod shifted_replies;
 mod smoke;
 mod spans;
 mod support;

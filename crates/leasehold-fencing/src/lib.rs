@@ -81,6 +81,8 @@ mod conformance;
 mod connection;
 mod environment;
 mod error;
+#[cfg(any(feature = "redis", feature = "issue"))]
+mod frame;
 mod gate;
 mod holding;
 #[cfg(feature = "http")]
@@ -133,6 +135,9 @@ pub use {bytes, object_store};
 
 pub use conformance::{Violation, conformance};
 pub use error::FenceError;
+#[cfg(any(feature = "redis", feature = "issue"))]
+#[doc(hidden)]
+pub use frame::frame_to_value;
 pub use gate::{Gate, Passage};
 pub use holding::Holding;
 #[cfg(feature = "issue")]

@@ -6,6 +6,6 @@ mod connection;
 mod error_messages;
 mod kvrocks;
 mod proxies;
-mod quorum;
+pub(crate) mod quorum;
 mod sharding_proxy;
 mod vendors;

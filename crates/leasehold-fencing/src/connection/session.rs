@@ -17,6 +17,7 @@ use tokio::sync::broadcast::error::TryRecvError;
 use tokio::time::Instant;
 
 use super::silence::Silence;
+use crate::frame::frame_to_value;
 
 /// Limits reconnections while the address still leads to a replica.
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
@@ -75,8 +76,8 @@ impl Session {
 
     /// Sends a command once. `server` is the cluster node to which the `route` leads.
     ///
-    /// Uses `custom`, because fred's script methods ignore `max_attempts`. The route must be in the options, because
-    /// fred ignores most values of `CustomCommand::cluster_hash`.
+    /// Sends a custom command, because fred's script methods ignore `max_attempts`. The route must be in the options,
+    /// because fred ignores most values of `CustomCommand::cluster_hash`.
     pub(crate) async fn send(
         &self,
         command: &'static str,
@@ -88,7 +89,7 @@ impl Session {
         let command = CustomCommand::new_static(command, ClusterHash::FirstKey, false);
         let sent = Instant::now();
         // fred's future is large, and would be part of every caller's.
-        let result = Box::pin(client.custom(command, arguments)).await;
+        let result = Box::pin(client.custom_raw(command, arguments)).await.and_then(frame_to_value);
         self.note_result(server, sent, &result);
         result
     }

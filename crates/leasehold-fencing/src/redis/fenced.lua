@@ -17,6 +17,7 @@
 --   {'other'}                      the mark belongs to another resource
 --   {'broken'}                     the key does not hold a valid mark
 --   the error BADARGS              the command is too long
+--   the command's error            with ? for each byte that is not ASCII
 
 --@include mark
 --@include command_size
@@ -25,8 +26,24 @@ local COMMAND_START = 7
 local mark_key, may_claim, ttl = KEYS[1], ARGV[4] ~= 'hold', ARGV[5]
 local token = {sequence = ARGV[1], holder = ARGV[2], resource = ARGV[3], claim_id = ARGV[6]}
 
-local function run_command()
+local function call_command()
   return ARGV[COMMAND_START] ~= nil and redis.call(unpack(ARGV, COMMAND_START))
+end
+
+-- An error can quote a key or an argument. fred drops an error that is not UTF-8, and then gives each later call the
+-- reply of the next one. The error is a string on Redis 6, and a table since Redis 7.
+local function error_to_ascii(failure)
+  if type(failure) == 'table' then
+    failure.err = error_to_ascii(failure.err)
+    return failure
+  end
+  return (string.gsub(failure, '[\128-\255]', '?'))
+end
+
+-- Returns true and the command's reply, or false and its error.
+local function run_command()
+  -- Since Redis 7, `pcall` turns an error reply into a string. `xpcall` keeps it an error reply with its code.
+  return xpcall(call_command, error_to_ascii)
 end
 
 -- A later renewal would undo a command that sets the mark's expiry.
@@ -48,14 +65,13 @@ end
 local function run_command_and_keep_mark()
   -- With `lua-replicate-commands no`, Redis 6 would refuse the renewal after a command such as HSCAN.
   pcall(redis.replicate_commands)
-  -- Since Redis 7, `pcall` turns an error reply into a string. `xpcall` leaves it unchanged.
-  local succeeded, result = xpcall(run_command, function(failure) return failure end)
-  if not succeeded then
+  local succeeded, result = run_command()
+  if succeeded then
+    keep_mark(mark_key, ttl)
+  else
     pcall(keep_mark, mark_key, ttl)
-    error(result, 0)
   end
-  keep_mark(mark_key, ttl)
-  return result
+  return succeeded, result
 end
 
 local too_long = refuse_if_too_long(#ARGV - COMMAND_START + 1)
@@ -66,13 +82,16 @@ local claim, rejection = check_token(mark_key, token, may_claim, ttl)
 if rejection then
   return rejection
 end
-local reply
+local succeeded, result
 if claim.is_new then
-  reply = run_command()
+  succeeded, result = run_command()
 elseif command_names_mark() or is_renewal_denied() then
   keep_mark(mark_key, ttl)
-  reply = run_command()
+  succeeded, result = run_command()
 else
-  reply = run_command_and_keep_mark()
+  succeeded, result = run_command_and_keep_mark()
 end
-return {'ok', reply, claim.id}
+if not succeeded then
+  error(result, 0)
+end
+return {'ok', result, claim.id}

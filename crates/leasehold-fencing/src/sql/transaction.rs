@@ -256,8 +256,7 @@ impl<DB: Dialect> fmt::Debug for SqlClaim<DB> {
 ///
 /// **Later statements are not fenced**, and some servers commit them immediately. [`commit`](Self::commit)
 /// reports this, but cannot undo them. After [`check`](crate::SqlFence::check), sqlx's own `commit` can even succeed.
-/// Drop the transaction after an error or a timeout, unless you know that it is still open. PostgreSQL rejects all
-/// statements after an error.
+/// Drop the transaction after an error or a timeout, unless you know that it is still open.
 ///
 /// On MySQL and MariaDB, `commit` detects an ended transaction with a savepoint that is sent with `BEGIN` and `COMMIT`.
 /// This costs the pool one round trip when the connection is returned.

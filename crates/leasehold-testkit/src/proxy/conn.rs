@@ -87,6 +87,7 @@ async fn forward_requests(
             None => {}
             Some(Fault::Lost) => return,
             Some(Fault::ReplyLost) => action = ReplyAction::Cut,
+            Some(Fault::ReplySwallowed) => action = ReplyAction::Discard,
             Some(Fault::Delayed(duration)) => sleep(duration).await,
             Some(Fault::Duplicated) => duplicate = true,
             Some(Fault::PrecededBy(command)) => send_separately(target, &shared.users.admin, &command).await,

@@ -9,6 +9,9 @@ pub enum Fault {
     Lost,
     /// The server executes the request, but the connection is closed before the reply reaches the client.
     ReplyLost,
+    /// The server executes the request, and its reply is discarded. The connection stays open, so the client matches all
+    /// later replies to the wrong requests.
+    ReplySwallowed,
     /// The request, and all later ones on its connection, are delayed by this long. The request reaches the server
     /// even if the client has closed the connection in the meantime.
     Delayed(Duration),

@@ -18,8 +18,7 @@ use crate::server::Server;
 
 /// A proxy that injects faults into individual requests and pushes. Dropping it closes its port and connections.
 ///
-/// Unlike a [`Relay`](crate::Relay), it parses the protocol. It cannot drop or duplicate a single reply, because the
-/// client would match all later replies to the wrong requests. To pause, delay or black-hole whole connections, put
+/// Unlike a [`Relay`](crate::Relay), it parses the protocol. To pause, delay or black-hole whole connections, put
 /// a relay in front of the proxy with `Relay::to_address(&proxy.address())`.
 ///
 /// ```no_run

@@ -12,6 +12,7 @@ pub(super) mod describe;
 pub(super) mod error;
 mod fields;
 mod io_cause;
+mod key_command;
 pub(super) mod message;
 pub(super) mod reply;
 pub(super) mod request;
@@ -20,4 +21,5 @@ pub(super) mod slot;
 
 pub(super) use args::Args;
 pub(super) use error::ErrorDecoder;
+pub(super) use key_command::KeyCommand;
 pub(super) use request::{BatchAcquire, BatchOp, Encoder};

@@ -38,7 +38,10 @@ const HAND_OVER_INCOMPLETE: i64 = -1;
 /// ```
 pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<AcquireReply>> {
     if !value.is_array() {
-        return Ok(acquired_at(ServerTime(token(&string(value)?)), request.lease));
+        // A string without a token is the reply to another request, such as a release.
+        let metadata = string(value)?;
+        let token = metadata_item(&metadata, 't').ok_or_else(|| unknown(&metadata))?;
+        return Ok(acquired_at(ServerTime(token), request.lease));
     }
     let (Reply { at, mut grants, more_to_grant, body: tag, .. }, mut fields) = header(value, request.keys)?;
     let body = match &*tag {

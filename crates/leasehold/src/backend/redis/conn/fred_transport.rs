@@ -19,6 +19,7 @@ use fred::types::client::Invalidation;
 use fred::types::config::{Config, ConnectionConfig, Options, PerformanceConfig, Server, TcpConfig};
 use fred::types::{Builder, ClusterHash, CustomCommand, Message, RespVersion, Value};
 use futures_util::future::BoxFuture;
+use leasehold_fencing::frame_to_value;
 use tokio::sync::broadcast::Receiver;
 use tokio::time::timeout;
 
@@ -123,7 +124,9 @@ impl Transport for FredTransport {
         arguments: Vec<Bytes>,
         limit: Option<Duration>,
     ) -> Request<'_, Value> {
-        Box::pin(async move { self.0.with_options(&options(limit)).custom(custom(command), arguments).await })
+        Box::pin(async move {
+            frame_to_value(self.0.with_options(&options(limit)).custom_raw(custom(command), arguments).await?)
+        })
     }
 
     fn send_pipeline(

@@ -21,7 +21,7 @@ pub(crate) struct Session {
     pub(crate) identity: Option<Identity>,
     /// Parsed from `identity` once, because every request compares it.
     run_id: Option<RunId>,
-    /// Cancelled when the connection has ended.
+    /// Cancelled when the connection has ended. Cancelling it makes the supervisor close and replace the connection.
     pub(crate) ended: CancellationToken,
     /// Asks the supervisor to ping the server now.
     pub(crate) probe: Notify,

@@ -53,6 +53,19 @@ impl RedisNode {
         self.state.call(self.state.links.nearest(), script, timeout, args).await
     }
 
+    /// Calls a script and decodes its reply. Closes the connection if the reply does not match the request.
+    async fn call_checked<T>(
+        &self,
+        link: Link,
+        script: &Script,
+        timeout: Duration,
+        args: impl FnMut() -> Args + Send,
+        decode: impl FnOnce(Value) -> Result<T>,
+    ) -> Result<T> {
+        let (value, session) = self.state.call_with_session(link, script, timeout, args).await?;
+        decode(value).inspect_err(|error| self.state.close_if_shifted(&session, error))
+    }
+
     pub(crate) async fn claim_at(
         &self,
         request: Claim<'_>,
@@ -270,8 +283,8 @@ impl Backend for RedisNode {
         }
         let args = || state.encoder.acquire(&request, request.is_unsubscribed || self.polls(keys));
         let sent = Instant::now();
-        let value = state.call(link, &SCRIPTS.of(keys.kind()).acquire, timeout, args).await?;
-        let reply = reply::acquire(value, &request)?;
+        let decode = |value| reply::acquire(value, &request);
+        let reply = self.call_checked(link, &SCRIPTS.of(keys.kind()).acquire, timeout, args, decode).await?;
         self.keep_waiter_informed(keys, &reply.body, request.is_unsubscribed, sent);
         Ok(reply)
     }
@@ -301,8 +314,8 @@ impl Backend for RedisNode {
             }
         }
         let args = || state.encoder.release(&request, state.links.run_id());
-        let value = state.call(link, &SCRIPTS.of(keys.kind()).release, timeout, args).await?;
-        let reply = reply::release(value, keys)?;
+        let decode = |value| reply::release(value, keys);
+        let reply = self.call_checked(link, &SCRIPTS.of(keys.kind()).release, timeout, args, decode).await?;
         if batchable && matches!(reply.body, ReleaseReply::Released { .. }) {
             // The reply has the server's time only if a batch would have skipped the release.
             state.batch_queue(link).contended.set(keys, reply.at != ServerTime(0));
@@ -445,7 +458,8 @@ impl ExtendedOps for RedisNode {
         timeout: Duration,
     ) -> Result<Reply<AcquireAllReply>> {
         let args = || self.state.encoder.acquire_all(&request);
-        reply::acquire_all(self.call(&SCRIPTS.acquire_all, timeout, args).await?, &request)
+        let decode = |value| reply::acquire_all(value, &request);
+        self.call_checked(self.state.links.nearest(), &SCRIPTS.acquire_all, timeout, args, decode).await
     }
 
     async fn adopt(&self, request: Adopt<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
@@ -504,7 +518,9 @@ impl Voter for RedisNode {
             let admitted = tokio::time::timeout(self.state.adapt(timeout), admit).await;
             admitted.map_err(|_| BackendError::overloaded(self.address()))??;
         }
-        reply::vote(self.call(&SCRIPTS.vote, timeout, || self.state.encoder.vote(request)).await?, request)
+        let args = || self.state.encoder.vote(request);
+        let decode = |value| reply::vote(value, request);
+        self.call_checked(self.state.links.nearest(), &SCRIPTS.vote, timeout, args, decode).await
     }
 
     async fn unvote(&self, keys: &Keys, owner: OwnerId, timeout: Duration) -> Result<bool> {

@@ -124,14 +124,17 @@ async fn send(state: &NodeState, link: Link, mut ops: Vec<QueuedOp>) {
             ops.retain(|queued| !queued.result.is_closed());
             state.encoder.batch(&ops.iter().map(|queued| &queued.op).collect::<Vec<_>>())
         };
-        let mut call = Box::pin(state.call(link, script, timeout, args));
+        let mut call = Box::pin(state.call_with_session(link, script, timeout, args));
         std::future::poll_fn(|context| {
             let _sending = state.batch_queue(link).sending.lock();
             call.as_mut().poll(context)
         })
         .await
     };
-    let results = match result.and_then(|value| reply::batch(value, ops.len())) {
+    let decoded = result.and_then(|(value, session)| {
+        reply::batch(value, ops.len()).inspect_err(|error| state.close_if_shifted(&session, error))
+    });
+    let results = match decoded {
         // One forbidden key, a second slot or a redirection fails the whole batch, but not the individual calls.
         Err(error)
             if (error.kind == BackendErrorKind::Denied || error.redirect.is_some())

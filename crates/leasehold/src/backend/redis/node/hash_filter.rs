@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use fred::bytes::Bytes;
+use fred::error::Error;
 use fred::types::Value;
 
 use super::state::NodeState;
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
+use crate::backend::redis::codec::KeyCommand;
 use crate::backend::redis::conn::Session;
-use crate::backend::redis::conn::connection::to_bytes;
 use crate::base::key_names;
 
 /// A Redis key, which need not be UTF-8.
@@ -172,20 +172,28 @@ impl HashFilter<'_> {
         if keys.is_empty() {
             return Ok(Vec::new());
         }
-        let line = |key: &Key| {
-            [to_bytes(&command[1..]), vec![Bytes::copy_from_slice(key)], to_bytes(arguments)].concat()
-        };
-        let commands = keys.iter().map(|key| (command[0], line(key))).collect();
+        let commands = keys.iter().map(|key| KeyCommand { name: command, key, arguments }.encode()).collect();
         let sent = self.session.client.send_pipeline(commands, self.state.adapt(self.timeout)).await;
-        let decode = |reply: Result<Value, fred::error::Error>| match reply {
-            Ok(value) => Ok(Reply::Value(value)),
-            Err(error) => match error.details().split(' ').next() {
-                Some("WRONGTYPE" | "MOVED" | "ASK") => Ok(Reply::Gone),
-                Some("ERR" | "NOPERM") => Ok(Reply::Refused(self.state.failed(&error))),
-                _ => Err(self.state.failed(&error)),
-            },
-        };
         let replies = sent.map_err(|error| self.state.failed(&error))?;
-        keys.into_iter().zip(replies).map(|(key, reply)| Ok((key, decode(reply)?))).collect()
+        let decode = |(key, reply): (Key, Result<Value, Error>)| {
+            let reply = match reply {
+                Ok(value) => Reply::Value(KeyCommand { name: command, key: &key, arguments }.decode(value)),
+                Err(error) => self.decode_error(&error)?,
+            };
+            Ok((key, reply))
+        };
+        keys.into_iter().zip(replies).map(decode).collect()
+    }
+
+    /// Fails if the error concerns the server, and not only one key or command.
+    fn decode_error(&self, error: &Error) -> Result<Reply> {
+        match error.details().split(' ').next() {
+            Some("WRONGTYPE" | "MOVED" | "ASK") => Ok(Reply::Gone),
+            // On Redis 6, a refusal inside a script has no code.
+            Some("ERR" | "NOPERM" | "@user_script:") => {
+                Ok(Reply::Refused(self.state.failed(error).without_effect()))
+            }
+            _ => Err(self.state.failed(error)),
+        }
     }
 }

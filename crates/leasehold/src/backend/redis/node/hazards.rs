@@ -4,10 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use fred::types::Value;
+use parking_lot::Mutex;
 use tracing::warn;
 
 use crate::backend::redis::conn::Client;
 use crate::backend::redis::conn::connection::{info_field, to_bytes};
+use crate::base::warning_limit::WarningLimit;
 
 /// The warnings that a client has logged, for any of its servers.
 pub(crate) type Reported = Arc<Warnings>;
@@ -19,6 +21,7 @@ pub(crate) struct Warnings {
     active_active: AtomicBool,
     pub(super) tracking_refused: AtomicBool,
     pub(super) tracking_overloaded: AtomicBool,
+    pub(super) shifted_replies: Mutex<WarningLimit>,
 }
 
 /// Marks a warning as logged, and returns `true` the first time.

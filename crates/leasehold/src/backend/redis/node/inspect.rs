@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use fred::bytes::Bytes;
 use fred::bytes_utils::Str;
 use fred::types::Value;
 
@@ -10,13 +9,13 @@ use super::state::NodeState;
 use crate::backend::api::{BackendError, Describe, Key, Result};
 use crate::backend::redis::codec::describe::Record;
 use crate::backend::redis::codec::shares::{Hash, SharedRecord, hash_page, whole_hash};
-use crate::backend::redis::codec::{describe, reply, request};
+use crate::backend::redis::codec::{KeyCommand, describe, reply, request};
 use crate::backend::redis::scripts::SCRIPTS;
 use crate::base::Keys;
 use crate::types::{Contents, Inspection, Remaining, SeenShares, SeenWaiter};
 
 const WAITERS_PER_CALL: usize = 50;
-const FIELDS_PER_CALL: &[u8] = b"512";
+const FIELDS_PER_CALL: &str = "512";
 
 pub(super) async fn describe(
     state: &NodeState,
@@ -76,25 +75,26 @@ async fn read_hash(state: &NodeState, key: &[u8], timeout: Duration) -> Result<H
     let mut hash = Hash::new();
     let mut next = Some(Str::from("0"));
     while let Some(cursor) = next {
+        let scan = KeyCommand { name: &["HSCAN"], key, arguments: &[&cursor, "COUNT", FIELDS_PER_CALL] };
         let page;
-        (next, page) =
-            match send(state, "HSCAN", &[key, cursor.as_bytes(), b"COUNT", FIELDS_PER_CALL], timeout).await {
-                Ok(reply) => hash_page(reply)?,
-                Err(error) if error.is_temporary() || error.redirect.is_some() => return Err(error),
-                // The ACL does not have to allow `HSCAN`.
-                Err(_) => return whole_hash(send(state, "HGETALL", &[key], timeout).await?),
-            };
+        (next, page) = match send(state, scan, timeout).await {
+            Ok(reply) => hash_page(reply)?,
+            Err(error) if error.is_temporary() || error.redirect.is_some() => return Err(error),
+            // The ACL does not have to allow `HSCAN`.
+            Err(_) => {
+                let read_all = KeyCommand { name: &["HGETALL"], key, arguments: &[] };
+                return whole_hash(send(state, read_all, timeout).await?);
+            }
+        };
         hash.extend(page);
     }
     Ok(hash)
 }
 
-async fn send(state: &NodeState, command: &'static str, args: &[&[u8]], timeout: Duration) -> Result<Value> {
+async fn send(state: &NodeState, command: KeyCommand<'_>, timeout: Duration) -> Result<Value> {
     let session = state.session(state.links.nearest(), timeout).await?;
-    let args = args.iter().copied().map(Bytes::copy_from_slice).collect();
-    let replies = session.client.send_pipeline(vec![(command, args)], state.command_timeout()).await;
+    let replies = session.client.send_pipeline(vec![command.encode()], state.command_timeout()).await;
     let reply = replies.and_then(|mut replies| replies.pop().transpose());
-    reply
-        .map_err(|error| state.errors.command(&error))?
-        .ok_or_else(|| BackendError::unexpected_reply(command))
+    let reply = reply.map_err(|error| state.errors.command(&error))?;
+    reply.map(|reply| command.decode(reply)).ok_or_else(|| BackendError::unexpected_reply(command.name[0]))
 }

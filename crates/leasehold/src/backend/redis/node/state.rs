@@ -7,6 +7,7 @@ use std::time::Duration;
 use fred::bytes::Bytes;
 use fred::error::Error;
 use fred::types::Value;
+use futures_util::TryFutureExt as _;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep, timeout};
@@ -231,13 +232,24 @@ impl NodeState {
     /// Calls a script, over `link` if that is usable.
     ///
     /// `args` is called a second time only after `NOSCRIPT`, when the script has certainly not run.
-    pub(super) async fn call(
+    pub(super) fn call(
+        &self,
+        link: Link,
+        script: &Script,
+        limit: impl Into<Timeout>,
+        args: impl FnMut() -> Args + Send,
+    ) -> impl Future<Output = Result<Value>> {
+        self.call_with_session(link, script, limit, args).map_ok(|(value, _)| value)
+    }
+
+    /// Like [`call`](Self::call), but also returns the session that has carried the reply.
+    pub(super) async fn call_with_session(
         &self,
         link: Link,
         script: &Script,
         limit: impl Into<Timeout>,
         mut args: impl FnMut() -> Args + Send,
-    ) -> Result<Value> {
+    ) -> Result<(Value, Arc<Session>)> {
         let limit = limit.into();
         if self.closed.is_cancelled() {
             return Err(BackendError::closed());
@@ -261,7 +273,26 @@ impl NodeState {
         }
         metrics::script_call(script.name, result.is_ok());
         tracing::trace!(script = script.name, took = ?self.clock.now().since(started), ok = result.is_ok(), "script");
-        result.map_err(|error| self.failed(&error))
+        Ok((result.map_err(|error| self.failed(&error))?, session))
+    }
+
+    /// Closes `session` if `error`, from decoding one of its replies, suggests that the reply belongs to another request.
+    ///
+    /// After a lost reply, each call gets the reply of the next one, so an acquisition can get another lock's success. An
+    /// idle connection soon stalls and is replaced, but a busy one would stay shifted.
+    pub(super) fn close_if_shifted(&self, session: &Session, error: &BackendError) {
+        if error.kind != BackendErrorKind::Protocol {
+            return;
+        }
+        session.ended.cancel();
+        let is_due = self.reported.shifted_replies.lock().count(self.clock.now()).is_some();
+        if is_due {
+            tracing::warn!(
+                server = self.address(), %error,
+                "closed a connection on which a reply did not match its request; earlier calls may have got the replies \
+                 of others, so a lock may have had two holders. Check any proxy between the client and the server"
+            );
+        }
     }
 
     /// Tells the link's window of the reply to a command that was sent at `sent`.

@@ -149,6 +149,11 @@ impl Supervisor<'_> {
             let replacement = tokio::select! {
                 biased;
                 ended = &mut connection.task => Err(ended.ok().and_then(Result::err)),
+                // A call has found that the replies are shifted.
+                () = session.ended.cancelled() => {
+                    connection.task.abort();
+                    Err(None)
+                }
                 () = self.until_locks_move(&session, &mut locks_run_id), if !self.serves_locks() => Err(None),
                 replacement = when_demoted => {
                     let is_same_server = replacement.session.run_id() == run_id;
