@@ -130,6 +130,8 @@ async fn the_documented_rules_list_names_that_are_not_ascii() {
     write_hash(&server, &[server.prefix().as_bytes(), JAVA_KEY].concat(), &["subscribe", "1", "b", "2"])
         .await;
     assert_lists(&client, None, &["größe", "注文"]).await;
+    // A pattern also matches the side keys, which are not hashes.
+    assert_lists(&client, Some("*größe*"), &["größe"]).await;
 }
 
 #[tokio::test]
@@ -141,6 +143,21 @@ async fn a_denied_key_that_is_not_ascii_is_reported() {
     let (names, errors) = list(&client, None).await;
     assert_eq!(names, ["own:größe"]);
     assert_eq!(errors.iter().map(Error::kind).collect::<Vec<_>>(), [ErrorKind::Denied]);
+}
+
+#[tokio::test]
+async fn a_user_who_may_only_read_other_keys_is_not_denied() {
+    let server = Server::builder().dedicated().acl("~own:* ~{own:* &* +@all").start().await;
+    if server.lacks("read permissions for keys", (7, 0)) {
+        return;
+    }
+    let mut admin = server.admin().await;
+    assert_eq!(admin.call(&["ACL", "SETUSER", server.user(), "%R~*", "-hrandfield"]).await.error(), None);
+    let client = client_without_prefix(&server).await;
+    let _lock = client.lock("own:größe").unwrap().acquire().await.unwrap();
+    write_hash(&server, JAVA_KEY, &["item", "1"]).await;
+    write_hash(&server, b"settings", &["subscribe", "1", "b", "2"]).await;
+    assert_lists(&client, None, &["own:größe"]).await;
 }
 
 #[tokio::test]

@@ -43,10 +43,11 @@ impl Path {
         });
     }
 
-    /// Answers a script call of `calls` as if it were a `PING`, and waits until the client has closed a connection.
+    /// Gives a script call of `calls` the reply to a renewal of two holds whose metadata is gone, and waits until the client
+    /// has closed a connection.
     async fn assert_closes(&self, what: &str, min_args: usize, calls: impl Future) {
         let before = self.closed_connections();
-        self.inject(Fault::Answered("+PONG\r\n".to_owned()), min_args);
+        self.inject(Fault::Answered("$1\r\n\n\r\n".to_owned()), min_args);
         calls.await;
         eventually(&format!("{what} closes a connection"), TIMEOUT, async || {
             self.closed_connections() > before
@@ -90,21 +91,22 @@ async fn after_a_swallowed_reply_the_client_keeps_its_holds_and_refuses_a_taken_
 }
 
 #[tokio::test]
-async fn each_acquisition_and_release_closes_its_connection_at_a_wrong_reply_with_one_warning() {
+async fn acquisitions_releases_and_renewals_close_their_connection_at_a_wrong_reply_with_one_warning() {
     let log = Log::capture();
     let server = Server::dedicated().await;
     let path = Path::to(&server);
     let builder = Client::builder(&path.url(&server)).prefix(server.prefix()).lease(LONG);
     let client = builder.command_timeout(COMMAND_TIMEOUT).without_push().connect().await.unwrap();
 
-    // A cleanup must not receive the next fault, so each step waits for the previous one's.
-    let until_cleaned_up = async |name| client.lock(name).unwrap().acquire().await.unwrap();
     let acquire = async {
         let error = client.lock("a").unwrap().acquire().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Protocol, "{error}");
     };
     path.assert_closes("an acquisition", 0, acquire).await;
-    path.assert_closes("a release", 0, until_cleaned_up("a").await.release()).await;
+    // This also waits for the cleanup of that call, which must not receive the next fault.
+    let guard = client.lock("a").unwrap().acquire().await.unwrap();
+    path.assert_closes("a renewal", 0, guard.confirm()).await;
+    path.assert_closes("a release", 0, guard.release()).await;
     // Only the calls for several locks have this many arguments.
     let many = 40;
     let names: Vec<_> = (0..many).map(|index| format!("{{b}}{index}")).collect();

@@ -129,3 +129,16 @@ async fn value_of_another_library_is_respected() {
     let attempt = server.client().await.lock("a").unwrap().no_wait().acquire().await;
     assert!(attempt.is_busy());
 }
+
+/// The listing reads such a name through a script, in which the errors of Kvrocks have no code.
+#[tokio::test]
+async fn name_that_is_not_ascii_is_listed() {
+    let Some(server) = Kvrocks::start().await else { return };
+    let client = server.client().await;
+    let _guard = acquire_free(&client.lock("größe").unwrap()).await;
+    for pattern in [None, Some("*")] {
+        let mut listing = client.list(pattern);
+        assert_eq!(listing.next().await.unwrap().unwrap().name(), "größe");
+        assert!(listing.next().await.is_none());
+    }
+}

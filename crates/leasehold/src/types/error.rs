@@ -37,8 +37,8 @@ pub enum ErrorKind {
     Closed,
     /// The hold is lost. Stop the protected work. At a [barrier](crate::Barrier::wait), the party's place is lost.
     Lost,
-    /// The server sent a reply that this version does not understand. If an acquisition or a release gets the reply of another
-    /// request, the client also replaces the connection.
+    /// The server sent a reply that this version does not understand. If an acquisition, a renewal or a release cannot
+    /// decode its reply, the client also replaces the connection.
     Protocol,
     /// All [attempts](crate::Slot::attempts) of the slot have failed, or one was
     /// [asked to stop](crate::Lock::request_stop), so the work did not run. The message describes the last failure.

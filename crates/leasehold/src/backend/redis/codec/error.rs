@@ -257,10 +257,19 @@ fn trim_reply(reply: &str) -> &str {
     unwrap_script_error(location.map_or(reply, |(start, _)| start)).trim_start_matches('-').trim_end()
 }
 
+/// Returns the code of an error reply. Redis 6 and Kvrocks omit `ERR` from the errors of a command in a script.
+pub(crate) fn code(reply: &str) -> &str {
+    leading_code(trim_reply(reply)).unwrap_or("ERR")
+}
+
+fn leading_code(reply: &str) -> Option<&str> {
+    reply.split(' ').next().filter(|word| word.bytes().all(|byte| byte.is_ascii_uppercase()))
+}
+
 /// Trims an error reply, and adds the code that Redis 6 omits from some of the errors in a script.
 fn with_code(reply: &str) -> Cow<'_, str> {
     let trimmed = trim_reply(reply);
-    let has_code = trimmed.bytes().take_while(|byte| *byte != b' ').all(|byte| byte.is_ascii_uppercase());
+    let has_code = leading_code(trimmed).is_some();
     if has_code || !reply.contains("@user_script") { trimmed.into() } else { format!("ERR {trimmed}").into() }
 }
 

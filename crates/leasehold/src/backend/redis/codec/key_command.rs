@@ -21,14 +21,24 @@ pub(crate) struct KeyCommand<'a> {
 impl KeyCommand<'_> {
     /// Returns the command to send, and its arguments.
     pub(crate) fn encode(self) -> (&'static str, Vec<Bytes>) {
-        let text = |word: &&str| Bytes::copy_from_slice(word.as_bytes());
-        let key = Bytes::copy_from_slice(self.key);
-        let words = self.name.iter().map(text).chain([key.clone()]).chain(self.arguments.iter().map(text));
         if self.needs_wrapper() {
-            ("EVAL", [WRAPPER.into(), "1".into(), key].into_iter().chain(words).collect())
+            let start = [WRAPPER.into(), "1".into(), Bytes::copy_from_slice(self.key)];
+            ("EVAL", start.into_iter().chain(self.words()).collect())
         } else {
-            (self.name[0], words.skip(1).collect())
+            (self.name[0], self.words().skip(1).collect())
         }
+    }
+
+    /// Encodes a wrapped command without declaring its key, for a user who may only read that key. A script needs the
+    /// permission to write the keys that it declares, but some servers refuse a script that declares none.
+    pub(crate) fn encode_undeclared(self) -> (&'static str, Vec<Bytes>) {
+        ("EVAL", [WRAPPER.into(), "0".into()].into_iter().chain(self.words()).collect())
+    }
+
+    fn words(self) -> impl Iterator<Item = Bytes> {
+        let name = self.name.iter().map(|word| word.as_bytes());
+        let arguments = self.arguments.iter().map(|word| word.as_bytes());
+        name.chain([self.key]).chain(arguments).map(Bytes::copy_from_slice)
     }
 
     /// Returns the command's own reply.
@@ -39,7 +49,7 @@ impl KeyCommand<'_> {
         }
     }
 
-    fn needs_wrapper(self) -> bool {
+    pub(crate) fn needs_wrapper(self) -> bool {
         let reply_begins_with_data = self.name == ["HGETALL"];
         // The error for an unknown command quotes up to 128 bytes of the key, which can end inside a character.
         let error_may_not_be_utf8 = !self.key.is_ascii();

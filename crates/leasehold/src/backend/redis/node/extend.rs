@@ -1,5 +1,6 @@
 //! The calls that wait for replicas. Claims and renewals also follow a key into a slot migration.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use fred::types::Value;
@@ -11,7 +12,7 @@ use crate::backend::api::{
     SlotRequest, Timeout,
 };
 use crate::backend::redis::codec::{Args, reply, request, slot};
-use crate::backend::redis::conn::Link;
+use crate::backend::redis::conn::{Link, Session};
 use crate::backend::redis::scripts::{SCRIPTS, Script};
 use crate::base::{Keys, Kind, metrics};
 use crate::types::Ack;
@@ -26,6 +27,15 @@ pub(crate) enum Lookup {
     Target,
 }
 
+/// The result of [`call`].
+struct Answer {
+    value: Value,
+    /// Whether the replicas that the client requires have the script's writes.
+    acknowledged: Result<()>,
+    /// The connection that has carried the reply, unless the call was a part of a pipeline.
+    session: Option<Arc<Session>>,
+}
+
 pub(super) async fn claim(
     state: &NodeState,
     request: Claim<'_>,
@@ -34,7 +44,8 @@ pub(super) async fn claim(
 ) -> Result<Reply<Ownership>> {
     let script = &SCRIPTS.of(request.keys.kind()).claim;
     let args = || request::claim(&request, lookup != Lookup::Normal);
-    let (value, acknowledged) = call(state, state.links.nearest(), script, timeout, lookup, args).await?;
+    let Answer { value, acknowledged, .. } =
+        call(state, state.links.nearest(), script, timeout, lookup, args).await?;
     let reply = reply::ownership(value)?;
     require(&acknowledged, reply.body).map(|_| reply)
 }
@@ -47,7 +58,7 @@ pub(super) async fn proclaim(
     lookup: Lookup,
 ) -> Result<Reply<Ownership>> {
     let args = || request::proclaim(&request);
-    let (value, acknowledged) =
+    let Answer { value, acknowledged, .. } =
         call(state, state.links.nearest(), &SCRIPTS.proclaim, timeout, lookup, args).await?;
     let reply = reply::ownership(value)?;
     require(&acknowledged, reply.body).map(|_| reply)
@@ -64,11 +75,17 @@ pub(super) async fn renew(
     let updates_order = first.keys.kind() == Kind::NumberedPermits && lookup == Lookup::Normal;
     let args = || if updates_order { request::renew_numbered(batch) } else { request::renew(batch) };
     // Uses the connection that tracks the keys, so that the server does not report the renewal as a change.
-    let (value, acknowledged) = call(state, Link::Background, script, timeout, lookup, args).await?;
+    let Answer { value, acknowledged, session } =
+        call(state, Link::Background, script, timeout, lookup, args).await?;
     for request in reply::stop_requests(&value, batch) {
         state.pushes.notify(request);
     }
-    let results = reply::renew(value, batch, |error| state.caught(error))?;
+    let results = reply::renew(value, batch, |error| state.caught(error)).inspect_err(|error| {
+        // The background connection can be busy with renewals alone.
+        if let Some(session) = &session {
+            state.close_if_shifted(session, error);
+        }
+    })?;
     if lookup != Lookup::Target {
         tracking::track(state, batch, &results);
     }
@@ -115,7 +132,7 @@ pub(super) async fn slot(
 ) -> Result<SlotReply> {
     let script = slot::script(request.op);
     let args = || slot::args(&request);
-    let (value, acknowledged) =
+    let Answer { value, acknowledged, .. } =
         call(state, state.links.nearest(), script, timeout.into(), Lookup::Normal, args).await?;
     let reply = slot::reply(value)?;
     if matches!(reply, SlotReply::Records(_)) {
@@ -128,7 +145,9 @@ pub(super) async fn slot(
 /// earlier write of this server.
 pub(super) async fn probe(state: &NodeState, keys: &Keys, timeout: Duration) -> Result<()> {
     let args = || request::probe(keys, state.config.ack.is_some());
-    call(state, state.links.nearest(), &SCRIPTS.probe, timeout.into(), Lookup::Normal, args).await?.1
+    call(state, state.links.nearest(), &SCRIPTS.probe, timeout.into(), Lookup::Normal, args)
+        .await?
+        .acknowledged
 }
 
 /// A hold counts only if it was acknowledged. A loss needs no acknowledgement.
@@ -139,7 +158,7 @@ fn require(acknowledged: &Result<()>, ownership: Ownership) -> Result<Ownership>
     }
 }
 
-/// Calls a script. Returns its reply, and whether the replicas that the client requires have its writes.
+/// Calls a script, and waits for the replicas that the client requires.
 async fn call(
     state: &NodeState,
     link: Link,
@@ -147,10 +166,11 @@ async fn call(
     limit: Timeout,
     lookup: Lookup,
     mut args: impl FnMut() -> Args + Send,
-) -> Result<(Value, Result<()>)> {
+) -> Result<Answer> {
     let needs_asking = lookup == Lookup::Target;
     if state.config.ack.is_none() && !needs_asking {
-        return Ok((state.call(link, script, limit, args).await?, Ok(())));
+        let (value, session) = state.call_with_session(link, script, limit, args).await?;
+        return Ok(Answer { value, acknowledged: Ok(()), session: Some(session) });
     }
     // The target of a migration may be new, with an empty script cache.
     let mut with_source = needs_asking;
@@ -176,6 +196,7 @@ async fn call(
             // Without `ASKING`, the target only redirects the script back to the source.
             return Err(state.failed(&denied));
         }
-        return Ok((result.map_err(|error| state.failed(&error))?, acknowledged));
+        let value = result.map_err(|error| state.failed(&error))?;
+        return Ok(Answer { value, acknowledged, session: None });
     }
 }

@@ -8,7 +8,9 @@ use fred::types::Value;
 use super::state::NodeState;
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
 use crate::backend::redis::codec::KeyCommand;
+use crate::backend::redis::codec::error::code;
 use crate::backend::redis::conn::Session;
+use crate::backend::redis::conn::transport::Command;
 use crate::base::key_names;
 
 /// A Redis key, which need not be UTF-8.
@@ -169,31 +171,50 @@ impl HashFilter<'_> {
         command: &[&'static str],
         arguments: &[&str],
     ) -> Result<Vec<(Key, Reply)>> {
-        if keys.is_empty() {
-            return Ok(Vec::new());
-        }
-        let commands = keys.iter().map(|key| KeyCommand { name: command, key, arguments }.encode()).collect();
-        let sent = self.session.client.send_pipeline(commands, self.state.adapt(self.timeout)).await;
-        let replies = sent.map_err(|error| self.state.failed(&error))?;
-        let decode = |(key, reply): (Key, Result<Value, Error>)| {
-            let reply = match reply {
-                Ok(value) => Reply::Value(KeyCommand { name: command, key: &key, arguments }.decode(value)),
-                Err(error) => self.decode_error(&error)?,
-            };
-            Ok((key, reply))
+        let commands: Vec<_> = keys.iter().map(|key| KeyCommand { name: command, key, arguments }).collect();
+        let mut replies = self.send(commands.iter().map(|command| command.encode()).collect()).await?;
+        self.retry_denied_scripts(&commands, &mut replies).await?;
+        let decode = |(command, reply): (KeyCommand<'_>, Result<Value, Error>)| match reply {
+            Ok(value) => Ok(Reply::Value(command.decode(value))),
+            Err(error) => match code(error.details()) {
+                "WRONGTYPE" | "MOVED" | "ASK" => Ok(Reply::Gone),
+                "ERR" | "NOPERM" => Ok(Reply::Refused(self.state.failed(&error).without_effect())),
+                _ => Err(self.state.failed(&error)),
+            },
         };
-        keys.into_iter().zip(replies).map(decode).collect()
+        let replies: Vec<_> = commands.into_iter().zip(replies).map(decode).collect::<Result<_>>()?;
+        Ok(keys.into_iter().zip(replies).collect())
     }
 
-    /// Fails if the error concerns the server, and not only one key or command.
-    fn decode_error(&self, error: &Error) -> Result<Reply> {
-        match error.details().split(' ').next() {
-            Some("WRONGTYPE" | "MOVED" | "ASK") => Ok(Reply::Gone),
-            // On Redis 6, a refusal inside a script has no code.
-            Some("ERR" | "NOPERM" | "@user_script:") => {
-                Ok(Reply::Refused(self.state.failed(error).without_effect()))
+    /// Repeats the wrapped commands that were denied, because the user may be allowed to read their keys but not to write them.
+    async fn retry_denied_scripts(
+        &self,
+        commands: &[KeyCommand<'_>],
+        replies: &mut [Result<Value, Error>],
+    ) -> Result<()> {
+        let has_code = |reply: &Result<Value, Error>, expected: &str| {
+            reply.as_ref().is_err_and(|error| code(error.details()) == expected)
+        };
+        let (retries, denials): (Vec<_>, Vec<_>) = commands
+            .iter()
+            .zip(replies)
+            .filter(|(command, reply)| command.needs_wrapper() && has_code(reply, "NOPERM"))
+            .map(|(command, denial)| (command.encode_undeclared(), denial))
+            .unzip();
+        for (denial, reply) in denials.into_iter().zip(self.send(retries).await?) {
+            // If the server refuses this form too, the denial is reported.
+            if !has_code(&reply, "ERR") {
+                *denial = reply;
             }
-            _ => Err(self.state.failed(error)),
         }
+        Ok(())
+    }
+
+    async fn send(&self, commands: Vec<Command>) -> Result<Vec<Result<Value, Error>>> {
+        if commands.is_empty() {
+            return Ok(Vec::new());
+        }
+        let sent = self.session.client.send_pipeline(commands, self.state.adapt(self.timeout)).await;
+        sent.map_err(|error| self.state.failed(&error))
     }
 }
