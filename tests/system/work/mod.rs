@@ -6,7 +6,7 @@ mod abandoned;
 mod closing;
 mod detached;
 mod ended;
-mod joined;
+mod own_lock;
 mod programs;
 mod scope;
 mod spawned;

@@ -11,7 +11,7 @@ use pin_project_lite::pin_project;
 
 use super::held::Held;
 use crate::base::Keys;
-use crate::engine::Driver;
+use crate::engine::{Driver, Nesting};
 
 thread_local! {
     /// The scope of the work that this thread is running or polling, which is empty between those calls.
@@ -215,7 +215,19 @@ impl<F: Future> Future for Scoped<F> {
 
 /// Returns the hold that an acquisition of `keys` by this client re-enters.
 pub(crate) fn find(driver: &Arc<Driver>, keys: &Keys) -> Option<Held> {
-    innermost(|held| Arc::ptr_eq(&held.driver, driver) && held.record.keys == *keys)
+    innermost(|held| is_hold_of(held, driver, keys))
+}
+
+/// Returns whether this thread is running or polling work that holds `keys` on this client, with or without re-entry.
+pub(crate) fn nesting(driver: &Arc<Driver>, keys: &Keys) -> Nesting {
+    let is_running = |entry: &&Entry| !entry.is_dropped && is_hold_of(&entry.held, driver, keys);
+    let held = CURRENT.with_borrow(|scope| scope.0.iter().rfind(is_running).map(|entry| entry.held.clone()));
+    // Blocking work continues after a loss, and then waits for another holder.
+    if held.is_some_and(|held| held.is_held()) { Nesting::InsideOwnWork } else { Nesting::Elsewhere }
+}
+
+fn is_hold_of(held: &Held, driver: &Arc<Driver>, keys: &Keys) -> bool {
+    Arc::ptr_eq(&held.driver, driver) && held.record.keys == *keys
 }
 
 /// Returns the current scope's view of a hold, or else `held` itself.

@@ -166,7 +166,7 @@ impl Scheduler {
         F: FnMut(Held, SlotAttempt) -> W,
         W: Future<Output = Result<(), E>>,
     {
-        self.planner.lock = self.planner.lock.for_work().into_owned();
+        self.planner.lock = self.planner.lock.for_work();
         let mut shutdown = pin!(maybe_done(async { drop(shutdown.await) }));
         while let Some(run) = self.next_in_loop(&mut shutdown).await? {
             self.execute(run, shutdown.as_mut(), &mut work).await;
@@ -216,7 +216,7 @@ impl Scheduler {
         shutdown: impl Future,
         mut work: impl AsyncFnMut(Held, SlotAttempt) -> Result<(), E>,
     ) -> Result<(), Error> {
-        self.planner.lock = self.planner.lock.for_work().into_owned();
+        self.planner.lock = self.planner.lock.for_work();
         let mut shutdown = pin!(maybe_done(async { drop(shutdown.await) }));
         while let Some(run) = self.next_in_loop(&mut shutdown).await? {
             let work = &mut work;

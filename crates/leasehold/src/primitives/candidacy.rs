@@ -42,7 +42,7 @@ impl Candidacy {
         let shared = contact.clone();
         let name = lock.name().to_owned();
         let on_wait = lock.on_wait.clone();
-        let lock = lock.for_work().into_owned().on_wait(move |busy| {
+        let lock = lock.for_work().on_wait(move |busy| {
             shared.note_reply(&name);
             if let Some(callback) = &on_wait {
                 callback(busy);

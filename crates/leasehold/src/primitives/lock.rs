@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::backend::api::Share;
 use crate::base::{AcquireTimer, Keys, holder_info};
-use crate::engine::{self, Acquired, Driver, OnWait, Patience, Spec};
+use crate::engine::{self, Acquired, Driver, Nesting, OnWait, Patience, Spec};
 use crate::guard::{Guard, Owner, scope};
 use crate::types::{ClientHolder, Error, ErrorKind, Evicted, HandOff, Seen, StopOutcome, limits};
 
@@ -83,6 +83,11 @@ impl Lock {
     /// Returns `true` if the current task is in the [scope](crate::Held::scope) of a hold of this lock.
     pub(crate) fn is_held_by_scope(&self) -> bool {
         scope::find(&self.driver, &self.spec.keys).is_some()
+    }
+
+    /// Returns whether a call that is made now would wait for the work that makes it.
+    pub(super) fn nesting(&self) -> Nesting {
+        scope::nesting(&self.driver, &self.spec.keys)
     }
 
     pub(crate) fn invalid(&self, message: String) -> Error {
@@ -216,7 +221,8 @@ impl Lock {
                 .invalid("waiting would deadlock, because the enclosing scope holds this lock".to_owned()));
         }
         let spec = Arc::new(Spec { share: Share::UNTIL_FREE, ..Spec::clone(&self.spec) });
-        match engine::pass(&self.driver.context, &spec, self.patience, self.on_wait.as_deref()).await? {
+        let context = &self.driver.context;
+        match engine::pass(context, &spec, self.nesting(), self.patience, self.on_wait.as_deref()).await? {
             Acquired::Held(()) => Ok(()),
             Acquired::Busy(busy) => Err(Error::from_busy(busy)),
         }
@@ -225,7 +231,8 @@ impl Lock {
     /// Waits until a latch or barrier lets the caller pass. Returns `false` if `within` elapses first.
     pub(crate) async fn wait_to_pass(&self, within: Option<Duration>) -> Result<bool, Error> {
         let patience = within.map_or(Patience::Unlimited, Patience::Limited);
-        let result = engine::pass(&self.driver.context, &self.spec, patience, None).await?;
+        let result =
+            engine::pass(&self.driver.context, &self.spec, Nesting::Elsewhere, patience, None).await?;
         Ok(matches!(result, Acquired::Held(())))
     }
 }

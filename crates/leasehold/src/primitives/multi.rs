@@ -106,7 +106,7 @@ impl AllLocks {
 
     /// Like [`acquire`](Self::acquire), but also takes the turns of the locks that the current scope holds.
     pub(crate) async fn acquire_for_work(&self) -> Result<AllGuard, Error> {
-        let locks = self.locks.iter().map(|lock| lock.for_work().into_owned()).collect();
+        let locks = self.locks.iter().map(Lock::for_work).collect();
         Self { locks }.acquire_with(Reentry::WithTurn).await
     }
 

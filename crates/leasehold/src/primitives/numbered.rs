@@ -56,7 +56,7 @@ impl NumberedPermits {
         F: FnOnce(u32, Held) -> W,
         W: Future,
     {
-        self.acquire().await?.run(work).await
+        self.acquire_for_work().await?.run(work).await
     }
 
     /// Like [`run`](Self::run), but `work` runs in a task of its own and keeps the number until it ends.
@@ -66,7 +66,11 @@ impl NumberedPermits {
         F: FnOnce(u32, Held) -> W + Send + 'static,
         W: Future<Output: Send + 'static> + Send + 'static,
     {
-        self.acquire().await?.run_spawned(work).await
+        self.acquire_for_work().await?.run_spawned(work).await
+    }
+
+    async fn acquire_for_work(&self) -> Result<Permit, Error> {
+        Permit::new(self.lock.for_work().acquire().await?)
     }
 
     /// Waits for any number. In the [scope](Held::scope) of a permit, it re-enters that permit.

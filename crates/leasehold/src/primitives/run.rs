@@ -1,6 +1,5 @@
 //! Acquires a [`Lock`], and runs work under it.
 
-use std::borrow::Cow;
 use std::time::Duration;
 
 use super::lock::{Lock, outcome_label};
@@ -119,12 +118,8 @@ impl Lock {
     }
 
     /// Returns the handle with which a call acquires the lock if it runs work itself, instead of returning the guard.
-    pub(crate) fn for_work(&self) -> Cow<'_, Self> {
-        if self.driver.context.reenters_automatically(&self.spec.keys) {
-            Cow::Owned(self.clone().with(|spec| spec.is_for_reentrant_work = true))
-        } else {
-            Cow::Borrowed(self)
-        }
+    pub(crate) fn for_work(&self) -> Self {
+        self.clone().with(|spec| spec.is_for_work = true)
     }
 
     /// Waits for the lock. Waiters are served in order of arrival, without polling.
@@ -162,7 +157,8 @@ impl Lock {
             // Boxed, to keep the future of a sleeping waiter small.
             Box::pin(engine::try_acquire(&self.driver.context, &self.spec, self.patience.time_limit())).await
         } else {
-            engine::wait(&self.driver.context, &self.spec, max_wait, self.on_wait.as_deref()).await
+            engine::wait(&self.driver.context, &self.spec, self.nesting(), max_wait, self.on_wait.as_deref())
+                .await
         };
         let result = acquired.and_then(|acquired| match acquired {
             Acquired::Held(record) => Ok(Guard::new(self.driver.clone(), record)),

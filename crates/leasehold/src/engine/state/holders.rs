@@ -1,4 +1,7 @@
-//! Records which task acquired which lock, so that a task that waits for its own lock can be warned.
+//! Decides whether to warn a call that waits for its own lock.
+//!
+//! A guard is tied to the task that acquired it. The hold of a call that runs work is tied to no task, because one task
+//! often runs such calls side by side. A call inside that work reports its [`Nesting`] instead.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -7,6 +10,14 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use super::spec::Spec;
 use crate::base::warning_limit::LockWarningLimit;
 use crate::base::{Keys, Moment};
+
+/// Where a call was made, as the current scope shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Nesting {
+    /// Inside running work that has the same lock on the same client.
+    InsideOwnWork,
+    Elsewhere,
+}
 
 /// A hash of a lock's name and a task. A collision only causes a spurious warning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -18,7 +29,7 @@ impl HolderKey {
 
     /// Returns the key of a hold that the current task has just acquired.
     pub(crate) fn of_new_hold(spec: &Spec) -> Self {
-        if spec.is_for_reentrant_work { Self::NO_TASK } else { Self::current(&spec.keys) }
+        if spec.is_for_work { Self::NO_TASK } else { Self::current(&spec.keys) }
     }
 
     /// Returns the key of the current task, or of the current thread outside a task, as in `block_on`.
@@ -56,9 +67,11 @@ impl Holders {
         }
     }
 
-    /// Returns `true`, and counts a warning, if the current task holds the lock that it is about to wait for and the rate
-    /// limit allows it.
-    pub(crate) fn should_warn(&mut self, keys: &Keys, now: Moment) -> bool {
-        self.counts.contains_key(&HolderKey::current(keys)) && self.warnings.count(keys, now)
+    /// Returns `true`, and counts a warning, if the enclosing work or the current task holds the lock that a call is about to
+    /// wait for, and the rate limit allows it.
+    pub(crate) fn should_warn(&mut self, keys: &Keys, nesting: Nesting, now: Moment) -> bool {
+        let waits_for_itself =
+            nesting == Nesting::InsideOwnWork || self.counts.contains_key(&HolderKey::current(keys));
+        waits_for_itself && self.warnings.count(keys, now)
     }
 }

@@ -28,6 +28,7 @@ pub(crate) use attempts::RunningAttempt;
 pub(super) use cleanup_queue::{CleanupQueue, HoldEnding, LeaveCause, ReleaseJob, ReleaseKind};
 pub(super) use crowd::{Crowd, Crowds, Message, Room, SharedRecheck, Unserved, UnservedCall, Weight};
 pub(super) use holders::HolderKey;
+pub(crate) use holders::Nesting;
 pub(super) use lateness::Lateness;
 pub(super) use long_hold::CountedAges;
 pub(super) use outage::{Evidence, ReportedOutage};

@@ -27,8 +27,8 @@ pub(crate) struct Spec {
     pub(crate) confirm_first: bool,
     /// The caller is a candidate or a scheduler, for which a wait of any length is normal.
     pub(crate) is_standby: bool,
-    /// The guard is only for work that re-enters the hold, so the caller's task can safely wait for the lock in another call.
-    pub(crate) is_for_reentrant_work: bool,
+    /// The call runs work under the hold and releases it, so the caller's task can safely wait for the lock in a concurrent call.
+    pub(crate) is_for_work: bool,
     /// The label, host and process ID that other clients see.
     pub(crate) holder_info: String,
     /// The label of the lock's metrics.
@@ -49,7 +49,7 @@ impl Spec {
             max_waiters: 0,
             confirm_first: false,
             is_standby: false,
-            is_for_reentrant_work: false,
+            is_for_work: false,
             holder_info,
             class: Class::default(),
         }

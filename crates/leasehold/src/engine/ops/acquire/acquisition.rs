@@ -16,8 +16,8 @@ use crate::engine::ops::retry::may_retry;
 use crate::engine::ops::time_limit::TimeLimit;
 use crate::engine::state::waitlist::{FullLease, PendingAcquire, Purpose, RequestEnd, Stage, Win};
 use crate::engine::state::{
-    CountedAges, Evidence, Hold, HolderKey, LeaveCause, Record, Spec, TRACKING_DELAY, Unserved, UnservedCall,
-    Weight,
+    CountedAges, Evidence, Hold, HolderKey, LeaveCause, Nesting, Record, Spec, TRACKING_DELAY, Unserved,
+    UnservedCall, Weight,
 };
 use crate::lease::{self, Schedule};
 use crate::types::{Busy, Error, ErrorKind, Phase};
@@ -73,6 +73,8 @@ pub(crate) struct Acquisition<'a> {
     pub(super) limit_at: Moment,
     /// Admits the call's requests to the server's window.
     pub(in crate::engine::ops) admission: CallAdmission<'a>,
+    /// Whether the call would wait for the work that has made it.
+    pub(super) nesting: Nesting,
     /// The lock was found taken, so the metrics count this acquisition as a waiter.
     is_blocked: bool,
     /// The `wait` span, which is open while the call counts as a waiter.
@@ -115,6 +117,7 @@ impl<'a> Acquisition<'a> {
             phase: Phase::Acquire,
             limit: TimeLimit::default(),
             limit_at: Moment::NEVER,
+            nesting: Nesting::Elsewhere,
             is_blocked: false,
             wait_span: None,
             admission: CallAdmission::new(context, spec, started),
@@ -258,7 +261,7 @@ impl<'a> Acquisition<'a> {
         self.context.table().waitlist.make_waiter(self.owner.count);
     }
 
-    /// Counts the call as a waiter in the metrics, opens its span, and warns if its own task holds the lock.
+    /// Counts the call as a waiter in the metrics, opens its span, and warns if its own task or work holds the lock.
     pub(crate) fn mark_blocked(&mut self) {
         if !std::mem::replace(&mut self.is_blocked, true) && !self.is_delegate {
             metrics::waiters_changed(&self.spec.class, 1);
@@ -267,9 +270,8 @@ impl<'a> Acquisition<'a> {
             // `nested_permit` warns of those that are nested.
             let Spec { keys, share, .. } = &**self.spec;
             let is_one_of_many = keys.kind().has_permits() && share.count < share.capacity;
-            // True if the current task has acquired this lock and still holds it. The warning is rate-limited.
             if !is_one_of_many
-                && self.context.table().holders.should_warn(&self.spec.keys, self.context.now())
+                && self.context.table().holders.should_warn(keys, self.nesting, self.context.now())
             {
                 warn!(
                     lock = self.spec.keys.name(),

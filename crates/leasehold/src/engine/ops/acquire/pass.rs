@@ -16,7 +16,7 @@ use crate::engine::ops::release::send_release;
 use crate::engine::ops::retry::may_retry;
 use crate::engine::ops::time_limit::Patience;
 use crate::engine::state::waitlist::{Failure, PendingAcquire, Purpose, Stage, WaitEnd, Win};
-use crate::engine::state::{ReleaseJob, Spec};
+use crate::engine::state::{Nesting, ReleaseJob, Spec};
 use crate::types::Error;
 
 /// How long the next holder may have had a quorum lock when a caller learns that it has passed. A hold that has expired
@@ -28,10 +28,12 @@ const MAX_AGE_OF_NEXT_HOLD: Duration = Duration::from_secs(1);
 pub(crate) async fn pass(
     context: &Context,
     spec: &Arc<Spec>,
+    nesting: Nesting,
     patience: Patience,
     on_wait: Option<&OnWait>,
 ) -> Result<Acquired<()>, Error> {
     let mut acquisition = Acquisition::new(context, spec)?;
+    acquisition.nesting = nesting;
     acquisition.limit_to(patience.time_limit())?;
     if patience == Patience::NoWait {
         acquisition.admission.limit_to_attempts();

@@ -33,7 +33,7 @@ use crate::engine::context::Context;
 use crate::engine::events::waitlist;
 use crate::engine::ops::nested_permit::NestedWarning;
 use crate::engine::state::waitlist::{Failure, PendingAcquire, Purpose, WaitEnd};
-use crate::engine::state::{Spec, Weight};
+use crate::engine::state::{Nesting, Spec, Weight};
 use crate::types::{Error, ErrorKind, Phase};
 
 /// Waits for the lock in queue order. Without a time limit (`within`), an unreachable server is retried indefinitely.
@@ -41,12 +41,14 @@ use crate::types::{Error, ErrorKind, Phase};
 pub(crate) async fn wait(
     context: &Context,
     spec: &Arc<Spec>,
+    nesting: Nesting,
     within: Option<Duration>,
     on_wait: Option<&OnWait>,
 ) -> Result<Acquired, Error> {
     let may_report_holder = within.is_some() || on_wait.is_some();
     let pending = if may_report_holder { PendingAcquire::new } else { PendingAcquire::without_sightings };
     let mut acquisition = Acquisition::with_state(context, spec, pending(spec.clone()))?;
+    acquisition.nesting = nesting;
     acquisition.limit_to(within)?;
     let mut progress = on_wait.map(Progress::new).map(Box::new);
     let warning = NestedWarning::start(context, &spec.keys);

@@ -15,8 +15,9 @@ fn deadlock_warnings_are_limited_per_name_and_in_total() {
     for name in &names {
         holders.insert(HolderKey::current(name));
     }
-    let mut warnings =
-        |names: &[Keys], now| names.iter().filter(|name| holders.should_warn(name, now)).count();
+    let mut warnings = |names: &[Keys], now| {
+        names.iter().filter(|name| holders.should_warn(name, Nesting::Elsewhere, now)).count()
+    };
     assert_eq!([warnings(&names[..2], at(0)), warnings(&names[..2], at(0))], [2, 0]);
     assert_eq!(warnings(&names, at(0)), LockWarningLimit::MAX_LOCKS - 2);
     assert_eq!(warnings(&names[..2], at(0) + INTERVAL), 2);
