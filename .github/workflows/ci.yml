@@ -5,7 +5,7 @@ on:
   push:
     branches: [main]
   pull_request:
-  # An advisory can appear without a change to the code.
+  # An advisory can appear, and a new seed can fail, without a change to the code.
   schedule:
     - cron: "17 5 * * 1"
 
@@ -27,6 +27,22 @@ jobs:
       - name: Check that the tests of PostgreSQL ran
         run: |
           if grep 'SKIPPED: PostgreSQL' "$RUNNER_TEMP/tests.log"; then exit 1; fi
+
+  simulation:
+    name: New seeds of the simulation
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    env:
+      LEASEHOLD_TEST_MINUTES: 30
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install stable --profile minimal && rustup default stable
+      # With `--nocapture`, the log also shows the seed of a run that hangs or aborts.
+      - run: cargo test --workspace --lib simulation::replay -- --nocapture 2>&1 | tee "$RUNNER_TEMP/seeds.log"
+        shell: bash
+      - name: Check that seeds ran
+        run: grep ' simulated hours in ' "$RUNNER_TEMP/seeds.log"
 
   library:
     name: Library on ${{ matrix.os }}

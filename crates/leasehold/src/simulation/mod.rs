@@ -54,8 +54,10 @@ fn replay() {
     let mut count = 0;
     let mut simulated = Duration::ZERO;
     for seed in seeds {
+        // The seed comes first, in case its run hangs or aborts.
+        println!("seed {seed}");
         let report = random::run(seed);
-        println!("seed {seed}: {report}\ndigest {}", report.digest);
+        println!("{report}\ndigest {}", report.digest);
         count += 1;
         simulated += report.simulated;
     }
