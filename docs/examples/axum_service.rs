@@ -17,8 +17,9 @@ use tokio::net::TcpListener;
 async fn start() -> Result<(), Box<dyn Error + Send + Sync>> {
     use tokio::signal::unix::{SignalKind, signal};
 
-    let client = Client::builder(&std::env::var("REDIS_URL")?).connect_lazy()?;
-    let address = format!("{}:8080", std::env::var("POD_IP")?);
+    let variable = |name| std::env::var(name).map_err(|error| format!("cannot read {name}: {error}"));
+    let client = Client::builder(&variable("REDIS_URL")?).connect_lazy()?;
+    let address = format!("{}:8080", variable("POD_IP")?);
     let mut terminate = signal(SignalKind::terminate())?;
     let shutdown = async move { terminate.recv().await.unwrap_or_default() };
     serve(client, TcpListener::bind("0.0.0.0:8080").await?, &address, shutdown).await
@@ -64,8 +65,10 @@ async fn ship(State(client): State<Client>, Path(id): Path<u64>) -> Result<Statu
     let lock = client.lock(&format!("lock:orders:{id}"))?;
     // Keep `max_wait` below any timeout around this handler.
     let lock = lock.max_wait(Duration::from_secs(2)).max_hold(Duration::from_secs(10))?;
-    // If the caller disconnects, axum drops this future. Work that has started still finishes under the lock.
-    lock.run_spawned(async move |_| mark_shipped(id).await).await?.into_result()?;
+    // If the caller disconnects, axum drops this future. Work that has started still finishes under the lock, but its
+    // result is discarded, so it logs its own error.
+    let log = move |error: &ShipError| tracing::error!("cannot ship order {id}: {error}");
+    lock.run_spawned(async move |_| mark_shipped(id).await.inspect_err(log)).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -109,7 +112,6 @@ async fn send_outbox(held: Held) -> io::Result<()> {
     }
 }
 
-/// Log errors here, because the handler may have been dropped.
 async fn mark_shipped(id: u64) -> Result<(), ShipError> {
     println!("shipping order {id}");
     Ok(())

@@ -50,6 +50,8 @@ impl Setup {
 
     pub(crate) fn start(&self, program: Program) -> Instance {
         let mut command = Command::new(env!("CARGO_BIN_EXE_manual-programs"));
+        // The tests may themselves run in a pod.
+        command.env_remove("POD_IP");
         command.arg(format!("{program:?}")).envs(self.variables.clone());
         Instance::spawn(&mut command, &self.directory)
     }

@@ -7,7 +7,7 @@ use leasehold_testkit::eventually;
 
 use crate::instance::Instance;
 use crate::setup::Setup;
-use crate::work::FAILURE;
+use crate::work::{FAILURE, Run};
 use crate::{Program, QUIET_TIME, TIMEOUT};
 
 const SERVICES: [Program; 2] = [Program::Handlers, Program::AxumService];
@@ -35,6 +35,14 @@ async fn status_when_available(service: &Instance, request: &str) -> u16 {
     };
     eventually("the service is available", TIMEOUT, is_available).await;
     status
+}
+
+/// Sends an order, and disconnects when its work starts.
+async fn order_and_disconnect(setup: &Setup, service: &Instance) -> Run {
+    tokio::select! {
+        shipping = setup.work.started("order 7") => shipping,
+        status = status_when_available(service, SHIP) => panic!("the service replied with {status}"),
+    }
 }
 
 #[tokio::test]
@@ -80,11 +88,7 @@ async fn the_handler_logs_the_librarys_warnings_unless_rust_log_hides_them() {
 async fn an_order_whose_caller_has_gone_finishes_under_its_lock_after_term() {
     for program in SERVICES {
         let (setup, service, _leader) = start(program).await;
-        // The start of the work drops the request, which disconnects.
-        let shipping = tokio::select! {
-            shipping = setup.work.started("order 7") => shipping,
-            status = status_when_available(&service, SHIP) => panic!("{program:?} replied with {status}"),
-        };
+        let shipping = order_and_disconnect(&setup, &service).await;
         service.terminate();
         service.stopped_listening().await;
         tokio::time::sleep(QUIET_TIME).await;
@@ -94,6 +98,24 @@ async fn an_order_whose_caller_has_gone_finishes_under_its_lock_after_term() {
         assert!(service.exited().await.unwrap().contains("shipping order 7"), "{program:?}");
         assert!(setup.is_free("lock:orders:7").await, "{program:?}");
     }
+}
+
+#[tokio::test]
+async fn an_order_that_fails_after_its_caller_has_gone_is_logged() {
+    for program in SERVICES {
+        let (setup, service, _leader) = start(program).await;
+        let shipping = order_and_disconnect(&setup, &service).await;
+        // axum needs time to notice the disconnect. Until then, the handler would log the error too.
+        tokio::time::sleep(QUIET_TIME).await;
+        shipping.fail().await;
+        service.logged(&format!("cannot ship order 7: {FAILURE}")).await;
+    }
+}
+
+#[tokio::test]
+async fn the_service_names_a_missing_variable() {
+    let output = Setup::new().await.start(Program::AxumService).exited().await.unwrap_err();
+    assert!(output.contains("cannot read POD_IP"), "{output}");
 }
 
 #[tokio::test]
