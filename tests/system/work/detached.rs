@@ -146,7 +146,6 @@ async fn add_one(sum: Arc<AtomicU32>) {
     sum.store(before + 1, Relaxed);
 }
 
-/// Checks the advice in "Nested calls".
 #[tokio::test(start_paused = true)]
 async fn a_later_run_of_the_dropped_calls_lock_loses_no_update() {
     for reentry in Reentry::ALL {
@@ -165,7 +164,6 @@ async fn a_later_run_of_the_dropped_calls_lock_loses_no_update() {
     }
 }
 
-/// Checks the same advice for a read-write lock.
 #[tokio::test(start_paused = true)]
 async fn a_later_writer_loses_no_update_of_a_dropped_writer() {
     for outer in ["schema", "other"] {

@@ -52,8 +52,9 @@ pub enum LostReason {
     /// The holder reported no [progress](crate::Held::progress) for [`stall_after`](crate::Lock::stall_after).
     #[error("the holder stopped reporting progress")]
     Stalled,
-    /// [`Election::run`](crate::Election::run) has dropped its work, because another client asked the leader to stop.
-    #[error("the leader was asked to step down")]
+    /// [`Election::run`](crate::Election::run) has ended the term, because another client asked the leader to stop or the
+    /// work panicked.
+    #[error("the leader stepped down after a request to stop or a panic")]
     SteppedDown,
 }
 

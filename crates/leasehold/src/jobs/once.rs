@@ -73,14 +73,18 @@ impl Lock {
     /// return its error from `work` if the job should fail with it. A nested call in the job's own slot counts as a further
     /// attempt of the job.
     ///
+    /// # Several jobs
+    ///
     /// Give each job a lock name of its own, because jobs that share one have these problems:
     ///
+    /// - Jobs with the same schedule or slot names share their slots. Each slot then runs only one of them, and nothing is logged.
     /// - A period of [`Slot::every`] that succeeds only in a nested call counts as missed. The job can then report a lost run,
     ///   and become overdue.
     /// - If a scheduler and a call of this method run concurrently in one scope of their lock, as with `join!`, the
     ///   scheduler's run can count as nested too.
     ///
-    /// However, jobs with different names do not exclude each other, and a renamed job starts without records.
+    /// However, jobs with different names do not exclude each other, so jobs that must not overlap take a third lock in their
+    /// work. A renamed job starts without records.
     ///
     /// # Errors
     ///

@@ -81,7 +81,7 @@ impl Lock {
 /// Failures are logged with the target `leasehold::schedule`, and [`Lock::job_status`] reports them. The last failed
 /// attempt of an occurrence is an `ERROR`, unless it was asked to stop or its client was closed. An attempt is also the last
 /// if its retry would not be due before the next occurrence. Other failures are warnings. An attempt whose success
-/// cannot be recorded counts as failed.
+/// cannot be recorded counts as failed. If its process is killed, nothing is logged until the job's next start, which warns.
 ///
 /// A run that hangs blocks all later ones, so set [`Lock::max_hold`].
 ///
@@ -329,9 +329,11 @@ impl Scheduler {
     ///
     /// # Errors
     ///
-    /// Fails at the start if the server denies access or a key holds a foreign value. Once the loop has worked, it logs
-    /// and retries every error, and fails only if the client is closed. It notices that within a minute, or within 12
-    /// hours on the in-memory store.
+    /// Fails at the start if the server denies access, or if the key of the job's record holds a foreign value. A foreign value
+    /// under the lock's own name is found only when a run is due, and is retried.
+    ///
+    /// Once the loop has worked, it logs and retries every error, and fails only if the client is closed. It notices that
+    /// within a minute, or within 12 hours on the in-memory store.
     ///
     /// # Cancel safety
     ///

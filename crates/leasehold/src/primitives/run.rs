@@ -105,9 +105,7 @@ impl Lock {
     /// starts. Cancelling later discards only the result.
     ///
     /// **If enclosing work cancels this call and continues, both run under the locks of the scope,** with the same fencing
-    /// tokens. The client logs a warning at most once a minute, but only if that work itself, or code in its scope, drops the
-    /// call. It cannot warn if code that has only a guard drops the whole [`scope`](Held::scope) with the call, or if the work
-    /// aborts a task that has its scope.
+    /// tokens. The client does not always warn of that, so await a nested call to its end.
     pub async fn run_spawned<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
     where
         F: FnOnce(Held) -> W + Send + 'static,
