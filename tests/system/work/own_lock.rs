@@ -5,9 +5,9 @@ use std::future::pending;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join, ready};
 use leasehold::memory::Store;
-use leasehold::{Client, Lock, Schedule, Slot, blocking};
+use leasehold::{CancellationToken, Client, Lock, Schedule, Slot, blocking};
 use leasehold_tests::log::Log;
-use leasehold_tests::ms;
+use leasehold_tests::{current_thread_runtime, ms};
 use tokio::time::{sleep, timeout};
 
 use super::{Reentry, SECOND};
@@ -185,4 +185,28 @@ fn a_nested_blocking_call_draws_the_warning_unless_its_work_has_lost_the_lock() 
     // Unlike a single lock's, the holds of a blocking multi-lock's `run` are tied to no thread.
     drop(client.all(["b", "c"]).unwrap().run(|_| wait_for("b")).unwrap());
     assert_eq!(log.containing(WARNING).len(), 2);
+}
+
+/// The hold lasts until its work has been dropped.
+#[test]
+fn a_destructor_of_cancelled_work_that_waits_for_its_lock_draws_the_warning() {
+    struct WaitOnDrop(blocking::Lock);
+
+    impl Drop for WaitOnDrop {
+        fn drop(&mut self) {
+            self.0.max_wait(ms(50)).acquire().unwrap_err();
+        }
+    }
+
+    let log = Log::capture();
+    let client = Store::new().client();
+    let lock = client.lock("a").unwrap();
+    let started = CancellationToken::new();
+    let work = async |_| {
+        let _waits = WaitOnDrop(blocking::Client::from(client.clone()).lock("a").unwrap());
+        started.cancel();
+        pending::<()>().await;
+    };
+    current_thread_runtime().block_on(started.run_until_cancelled(lock.run(work)));
+    assert_eq!(log.containing(WARNING).len(), 1);
 }

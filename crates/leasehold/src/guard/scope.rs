@@ -218,10 +218,10 @@ pub(crate) fn find(driver: &Arc<Driver>, keys: &Keys) -> Option<Held> {
     innermost(|held| is_hold_of(held, driver, keys))
 }
 
-/// Returns whether this thread is running or polling work that holds `keys` on this client, with or without re-entry.
+/// Returns whether this thread is running, polling or dropping work that holds `keys` on this client, with or without re-entry.
 pub(crate) fn nesting(driver: &Arc<Driver>, keys: &Keys) -> Nesting {
-    let is_running = |entry: &&Entry| !entry.is_dropped && is_hold_of(&entry.held, driver, keys);
-    let held = CURRENT.with_borrow(|scope| scope.0.iter().rfind(is_running).map(|entry| entry.held.clone()));
+    let has_lock = |entry: &&Entry| is_hold_of(&entry.held, driver, keys);
+    let held = CURRENT.with_borrow(|scope| scope.0.iter().rfind(has_lock).map(|entry| entry.held.clone()));
     // Blocking work continues after a loss, and then waits for another holder.
     if held.is_some_and(|held| held.is_held()) { Nesting::InsideOwnWork } else { Nesting::Elsewhere }
 }

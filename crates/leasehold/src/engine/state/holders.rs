@@ -14,7 +14,7 @@ use crate::base::{Keys, Moment};
 /// Where a call was made, as the current scope shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Nesting {
-    /// Inside running work that has the same lock on the same client.
+    /// Inside work that has the same lock on the same client.
     InsideOwnWork,
     Elsewhere,
 }
