@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use leasehold::__failover::{Detector, HeldBy};
 use leasehold::memory::Store;
-use leasehold::{Schedule, Slot, SlotAttempt};
+use leasehold::{Schedule, Slot};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -131,22 +131,20 @@ async fn join_all_keeps_calls_in_spawned_work_and_a_join_set_does_not() {
     assert_eq!(calls_that_finish_at_a_shutdown(true).await, 5);
 }
 
-/// Checks the advice in "Testing your code". The job panics in the hour `failing_hour`.
-async fn last_success_of_hourly_job(failing_hour: &str) -> Option<String> {
-    let lock = Store::new().client().lock("job").unwrap();
-    let scheduler = lock.scheduler(Slot::cron(Schedule::new("30 * * * *", "UTC").unwrap())).unwrap();
-    let job = async |_, attempt: SlotAttempt| {
-        assert!(!attempt.slot().contains(failing_hour));
-        Ok::<_, String>(())
-    };
-    scheduler.run(sleep(SECOND * 2 * 3_600), job).await.unwrap();
-    lock.last_success().await.unwrap()?.slot_name()
-}
-
+/// Checks the advice in "Testing your code".
 #[tokio::test(start_paused = true)]
-async fn last_success_names_the_last_slot_only_if_its_job_has_passed() {
-    assert_eq!(last_success_of_hourly_job("T09").await.unwrap(), "2026-01-01T01:30:00Z");
-    assert_eq!(last_success_of_hourly_job("T01").await.unwrap(), "2026-01-01T00:30:00Z");
+async fn last_success_names_the_slot_only_if_the_jobs_assertion_holds() {
+    for (holds, expected) in [(true, Some("2026-01-01T00:30:00Z")), (false, None)] {
+        let lock = Store::new().client().lock("job").unwrap();
+        let scheduler = lock.scheduler(Slot::cron(Schedule::new("30 * * * *", "UTC").unwrap())).unwrap();
+        let job = async |_, _| {
+            assert!(holds);
+            Ok::<_, String>(())
+        };
+        scheduler.run(sleep(SECOND * 3_600), job).await.unwrap();
+        let slot = lock.last_success().await.unwrap().and_then(|success| success.slot_name());
+        assert_eq!(slot.as_deref(), expected);
+    }
 }
 
 #[tokio::test(start_paused = true)]

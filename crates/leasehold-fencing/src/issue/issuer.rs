@@ -99,9 +99,9 @@ impl Issuer {
     /// The client must be connected to a primary or to a cluster. For a cluster, configure it with
     /// `max_redirections = 0`, or a slot migration can stop it permanently.
     ///
-    /// **Give the issuer a client of its own.** fred drops some replies to your own reads, such as a list of three values
-    /// that begins with `message`. Each later call then gets the reply of the next one, so a token can get the sequence of
-    /// another resource. The issuer does not detect that.
+    /// **Give the issuer a client of its own.** fred drops some replies to the application's own commands, such as a list of
+    /// three values that begins with `message`. Each later call then gets the reply of the next one, so a token can get the
+    /// sequence of another resource. The issuer does not detect that.
     #[must_use]
     pub fn new(client: Client) -> Self {
         Self::with_connection(Connection::borrowed(client))

@@ -139,9 +139,9 @@ impl RedisFence {
     /// The client must be connected to a primary, because a replica's marks can be out of date. In a cluster, it needs
     /// `max_redirections = 0`. Otherwise, a slot migration can mix up its replies and stop it permanently.
     ///
-    /// **Give the fence a client of its own.** fred drops some replies to your own reads, such as a list of three values
-    /// that begins with `message`. Each later call then gets the reply of the next one, so a read can return another key's
-    /// value, and a rejected write can seem to succeed. The fence does not detect that.
+    /// **Give the fence a client of its own.** fred drops some replies to the application's own commands, such as a list of
+    /// three values that begins with `message`. Each later call then gets the reply of the next one, so a read can return
+    /// another key's value, and a rejected write can seem to succeed. The fence does not detect that.
     #[must_use]
     pub fn new(client: Client, scope: impl Into<Arc<str>>) -> Self {
         Self::with_route(Route::Fred(Connection::borrowed(client)), scope)

@@ -251,8 +251,8 @@ impl<DB: Dialect> fmt::Debug for SqlClaim<DB> {
 ///   `innodb_rollback_on_timeout`.
 /// - SQLite: an I/O error, a full disk, and `OR ROLLBACK`.
 ///
-/// A statement that commits implicitly, such as `CREATE TABLE` in MySQL, also ends the transaction. So can a timeout: if
-/// a savepoint's `tx.begin()` is cancelled, sqlx rolls back the whole transaction.
+/// A statement that commits implicitly, such as `CREATE TABLE` in MySQL, also ends the transaction. In every database,
+/// sqlx rolls back the whole transaction if a savepoint's `tx.begin()` fails or is cancelled, as by a timeout.
 ///
 /// **Later statements are not fenced**, and some servers commit them immediately. [`commit`](Self::commit)
 /// reports this, but cannot undo them. After [`check`](crate::SqlFence::check), sqlx's own `commit` can even succeed.

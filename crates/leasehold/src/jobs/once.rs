@@ -83,8 +83,8 @@ impl Lock {
     /// - If a scheduler and a call of this method run concurrently in one scope of their lock, as with `join!`, the
     ///   scheduler's run can count as nested too.
     ///
-    /// However, jobs with different names do not exclude each other, so jobs that must not overlap take a third lock in their
-    /// work. A renamed job starts without records.
+    /// However, jobs with different names do not exclude each other. If two must not overlap, let the work of both take a
+    /// third lock. A renamed job starts without records.
     ///
     /// # Errors
     ///

@@ -81,7 +81,8 @@ impl Lock {
 /// Failures are logged with the target `leasehold::schedule`, and [`Lock::job_status`] reports them. The last failed
 /// attempt of an occurrence is an `ERROR`, unless it was asked to stop or its client was closed. An attempt is also the last
 /// if its retry would not be due before the next occurrence. Other failures are warnings. An attempt whose success
-/// cannot be recorded counts as failed. If its process is killed, nothing is logged until the job's next start, which warns.
+/// cannot be recorded counts as failed. If a process is killed during a run, the failure is logged only when the job next
+/// runs, as a warning.
 ///
 /// A run that hangs blocks all later ones, so set [`Lock::max_hold`].
 ///
@@ -329,8 +330,8 @@ impl Scheduler {
     ///
     /// # Errors
     ///
-    /// Fails at the start if the server denies access, or if the key of the job's record holds a foreign value. A foreign value
-    /// under the lock's own name is found only when a run is due, and is retried.
+    /// Fails at the start if the server denies access, or if the key of the job's record holds a foreign value. If the lock's
+    /// own key holds one, the loop finds it only when a run is due, and keeps retrying.
     ///
     /// Once the loop has worked, it logs and retries every error, and fails only if the client is closed. It notices that
     /// within a minute, or within 12 hours on the in-memory store.
