@@ -42,6 +42,7 @@ const RELEASES: &[(&str, &str, &[&str])] = &[
     ("0.13.1", "80427e0a7b45a52cb8bf90ce1761ffc18717d81f", released::v0_13_1::FEATURES),
     ("0.13.2", "68d95af4a33d498683cff014e871e4e0da2ae797", released::v0_13_2::FEATURES),
     ("0.13.3", "3a7fc8ffdd303a79d3dcb7d65318c136c92c7353", released::v0_13_3::FEATURES),
+    ("0.13.4", "54d7970c345a890bd355de6987bb75b1c312ab63", released::v0_13_4::FEATURES),
 ];
 
 #[test]

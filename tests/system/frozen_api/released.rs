@@ -2722,3 +2722,8 @@ pub const FEATURES: &[&str] = &["leasehold-fencing/default", "leasehold-fencing/
 pub mod v0_13_3 {
 pub const FEATURES: &[&str] = &["leasehold-fencing/default", "leasehold-fencing/http", "leasehold-fencing/issue", "leasehold-fencing/mysql", "leasehold-fencing/object-store", "leasehold-fencing/postgres", "leasehold-fencing/redis", "leasehold-fencing/serde", "leasehold-fencing/sqlite", "leasehold-fencing/tls", "leasehold-fencing/tls-aws-lc", "leasehold-fencing/tls-ring", "leasehold-fencing/tracing", "leasehold/blocking", "leasehold/default", "leasehold/memory", "leasehold/metrics", "leasehold/schedule", "leasehold/serde", "leasehold/tls", "leasehold/tls-aws-lc", "leasehold/tls-ring", "leasehold/unix-sockets"];
 }
+pub mod v0_13_4 {
+pub const FEATURES: &[&str] = &["leasehold-fencing/default", "leasehold-fencing/http", "leasehold-fencing/issue", "leasehold-fencing/mysql", "leasehold-fencing/object-store", "leasehold-fencing/postgres", "leasehold-fencing/redis", "leasehold-fencing/serde", "leasehold-fencing/sqlite", "leasehold-fencing/tls", "leasehold-fencing/tls-aws-lc", "leasehold-fencing/tls-ring", "leasehold-fencing/tracing", "leasehold/blocking", "leasehold/default", "leasehold/memory", "leasehold/metrics", "leasehold/schedule", "leasehold/serde", "leasehold/tls", "leasehold/tls-aws-lc", "leasehold/tls-ring", "leasehold/unix-sockets"];
+use leasehold_fencing::frame_to_value as _;
+fn fencing_frame_to_value(frame: fred::types::Resp3Frame) -> (std::result::Result<fred::types::Value, fred::error::Error>,) { let exact = (leasehold_fencing::frame_to_value(frame),); exact }
+}

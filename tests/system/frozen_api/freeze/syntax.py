@@ -13,6 +13,7 @@ FOREIGN_PATHS = {
     "fred::types::args::Value": "fred::types::Value",
     "fred::types::config::Config": "fred::types::config::Config",
     "object_store::path::Path": "object_store::path::Path",
+    "redis_protocol::resp3::types::BytesFrame": "fred::types::Resp3Frame",
     "sqlx_core::pool::connection::PoolConnection": "sqlx::pool::PoolConnection",
     "tokio_util::sync::cancellation_token::CancellationToken": "tokio_util::sync::CancellationToken",
 }
