@@ -5,7 +5,7 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use leasehold::fred::rustls::client::ResolvesClientCert;
+use leasehold::fred::rustls::client::{ResolvesClientCert, Resumption, Tls12Resumption};
 use leasehold::fred::rustls::crypto::CryptoProvider;
 use leasehold::fred::rustls::pki_types::pem::PemObject;
 use leasehold::fred::rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -30,14 +30,18 @@ pub(crate) fn builder(
     for certificate in read_certificates(&directory.join("ca.crt"))? {
         roots.add(certificate)?;
     }
-    let tls = ClientConfig::builder_with_provider(Arc::clone(&provider))
-        .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots);
     let last_valid = Mutex::new(read_pair(directory, &provider)?);
-    let files = CertificateFiles { directory: directory.to_owned(), provider, last_valid };
+    let files =
+        CertificateFiles { directory: directory.to_owned(), provider: Arc::clone(&provider), last_valid };
+    let mut tls = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots)
+        .with_client_cert_resolver(Arc::new(files));
+    // With TLS 1.2 and `tls-session-caching no`, Redis refuses every connection that offers a session ticket.
+    tls.resumption = Resumption::default().tls12_resumption(Tls12Resumption::SessionIdOnly);
     let config = Config {
         server: ServerConfig::new_centralized(host, port),
-        tls: Some(TlsConnector::from(tls.with_client_cert_resolver(Arc::new(files))).into()),
+        tls: Some(TlsConnector::from(tls).into()),
         ..Config::default()
     };
     Ok(Client::builder_from_fred(&fred::clients::Client::new(config, None, None, None)))

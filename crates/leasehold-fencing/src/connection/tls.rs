@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use fred::error::{Error, ErrorKind};
+use fred::rustls::client::{Resumption, Tls12Resumption};
 use fred::rustls::crypto::{self, CryptoProvider};
 use fred::rustls::{ClientConfig, RootCertStore};
 use fred::types::config::{TlsConfig, TlsConnector};
@@ -17,7 +18,11 @@ pub(super) fn config() -> Result<TlsConfig, Error> {
     }
     let builder =
         ClientConfig::builder_with_provider(crypto_provider()).with_safe_default_protocol_versions()?;
-    Ok(TlsConnector::from(builder.with_root_certificates(roots).with_no_client_auth()).into())
+    let mut config = builder.with_root_certificates(roots).with_no_client_auth();
+    // Redis with `tls-session-caching no` refuses its own session tickets if it asks for client certificates. With TLS 1.2,
+    // rustls would offer the same ticket for every later connection. With TLS 1.3, it uses each ticket once.
+    config.resumption = Resumption::default().tls12_resumption(Tls12Resumption::SessionIdOnly);
+    Ok(TlsConnector::from(config).into())
 }
 
 /// Returns the default provider of the process, or else that of the features. Installing one would make the

@@ -1,10 +1,12 @@
 //! `connect_url`. `tests/libraries` tests it without a TLS feature, and `tests/manual` with a trusted certificate.
 
+use std::path::Path;
 use std::time::Duration;
 
 use fred::error::ErrorKind;
 use leasehold_fencing::{FenceError, FencedCommand, Issuer, RedisFence};
-use leasehold_testkit::{Cluster, Sentinel, Server, free_port};
+use leasehold_testdb::tokens::{token, unique_name};
+use leasehold_testkit::{Cluster, Relay, Sentinel, Server, eventually, free_port};
 
 /// Issues two tokens for each of several hash slots, and checks that only the newer one can write.
 async fn assert_fences_writes(url: &str) {
@@ -54,6 +56,36 @@ async fn an_untrusted_certificate_is_refused() {
     let server = Server::builder().tls().start().await;
     let error = Issuer::connect_url(&server.url()).await.unwrap_err();
     assert!(error.to_string().to_lowercase().contains("certificate"), "{error}");
+}
+
+/// Such a server issues session tickets for TLS 1.2, but ends the handshake if a client offers one.
+#[tokio::test]
+async fn reconnects_to_a_server_that_refuses_its_session_tickets() {
+    const NAME: &str = "url::reconnects_to_a_server_that_refuses_its_session_tickets";
+    const URL_VARIABLE: &str = "LEASEHOLD_TEST_TLS_URL";
+    if let Ok(url) = std::env::var(URL_VARIABLE) {
+        return assert_reconnects(&url).await;
+    }
+    let builder = Server::builder().prefix("app:").tls().arg("tls-protocols", "TLSv1.2");
+    let server = builder.arg("tls-session-caching", "no").arg("tls-auth-clients", "optional").start().await;
+    let authority = Path::new(env!("CARGO_TARGET_TMPDIR")).join(unique_name("authority"));
+    std::fs::write(&authority, server.ca_certificate().unwrap()).unwrap();
+
+    // Only the environment can make `connect_url` trust the certificate, so this test runs again in a child process.
+    let mut child = tokio::process::Command::new(std::env::current_exe().unwrap());
+    child.args(["--exact", NAME]).env(URL_VARIABLE, server.url()).env("SSL_CERT_FILE", &authority);
+    let output = String::from_utf8(child.output().await.unwrap().stdout).unwrap();
+    std::fs::remove_file(authority).unwrap();
+    assert!(output.contains("1 passed"), "{output}");
+}
+
+async fn assert_reconnects(url: &str) {
+    let (login, address) = url.rsplit_once('@').unwrap();
+    let relay = Relay::to_address(address);
+    let fence = RedisFence::connect_url(&format!("{login}@{}", relay.address()), "stock").await.unwrap();
+    relay.cut();
+    let claims = async || fence.claim(&token("stock", 7, 1), "app:mark").await.is_ok();
+    eventually("the fence has reconnected", Duration::from_secs(20), claims).await;
 }
 
 #[tokio::test]

@@ -84,6 +84,10 @@ impl Client {
     ///
     /// The locks are stored in the configured database even in a cluster, where fred itself ignores that setting and
     /// uses database 0. Leave it unset if `client` must reach the keys of the locks.
+    ///
+    /// The TLS settings are used unchanged. If the server has only TLS 1.2, `tls-session-caching no` and
+    /// `tls-auth-clients yes` or `optional`, set rustls's `Tls12Resumption::SessionIdOnly` in them. The server otherwise
+    /// refuses every connection after the first.
     pub fn builder_from_fred(client: &fred::clients::Client) -> ClientBuilder {
         ClientBuilder::from_fred(client)
     }

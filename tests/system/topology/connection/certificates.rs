@@ -1,4 +1,4 @@
-//! Client certificates, and servers with a self-signed certificate.
+//! Client certificates, servers that ask for one, and servers with a self-signed certificate.
 
 use std::net::TcpListener;
 use std::path::Path;
@@ -8,10 +8,12 @@ use fred::rustls::pki_types::PrivatePkcs8KeyDer;
 use fred::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use fred::rustls::{ALL_VERSIONS, ServerConfig, ServerConnection, crypto};
 use leasehold::{Client, ClientBuilder, Error, ErrorKind, Outcome};
-use leasehold_testkit::{Builder, Server};
+use leasehold_testkit::{Builder, Server, eventually};
 use leasehold_tests::{acquire_free, client_builder};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, date_time_ymd};
 
+use crate::fencing::client_fence::{claim, fence_of, write_eventually};
+use crate::support::TIMEOUT;
 use crate::topology::error_messages::assert_message;
 
 /// Returns the parameters that `openssl req -x509` uses, which mark the certificate as a CA.
@@ -176,4 +178,29 @@ async fn client_certificate_is_presented() {
     builder().connect().await.expect_err("the server requires a certificate");
     let error = assert_fails(with_key(&KeyPair::generate().unwrap()), "does not match").await;
     assert_eq!(error.kind(), ErrorKind::Invalid);
+}
+
+/// Returns a server that issues session tickets for TLS 1.2, but ends the handshake if a client offers one.
+pub(super) fn refusing_its_tickets(auth_clients: &str) -> Builder {
+    let builder = Server::builder().arg("tls-protocols", "TLSv1.2").arg("tls-session-caching", "no");
+    builder.arg("tls-auth-clients", auth_clients)
+}
+
+/// Checks that the client's fence can connect, and that a hold survives the loss of all connections.
+pub(super) async fn assert_opens_later_connections(server: &Server, builder: ClientBuilder) {
+    let client = builder.connect().await.unwrap();
+    let guard = acquire_free(&client.lock("job").unwrap()).await;
+    let stem = format!("{}{{a}}", server.prefix());
+    let claim = claim(&fence_of(&client), &stem).await;
+
+    assert!(server.admin().await.call(&["CLIENT", "KILL", "USER", server.user()]).await.int() > 0);
+    eventually("the client has reconnected", TIMEOUT, async || client.inspect("job").await.is_ok()).await;
+    write_eventually(&claim, &stem).await;
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+}
+
+#[tokio::test]
+async fn client_reconnects_to_a_server_that_refuses_its_session_tickets() {
+    let server = refusing_its_tickets("optional").tls().start().await;
+    assert_opens_later_connections(&server, trusting(&server, server.ca_certificate().unwrap())).await;
 }

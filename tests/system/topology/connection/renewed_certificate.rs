@@ -4,17 +4,19 @@
 mod recipe;
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use fred::rustls::crypto;
-use leasehold::{Client, Outcome};
+use leasehold::{Client, ClientBuilder, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::{acquire_free, client_builder};
 use rcgen::{CertificateParams, CertifiedIssuer, DnType, KeyPair};
 
-use super::certificates::{like_openssl, skip_in_container, start_with_file};
+use super::certificates::{
+    assert_opens_later_connections, like_openssl, refusing_its_tickets, skip_in_container, start_with_file,
+};
 use crate::fencing::client_fence::{claim, fence_of, write_eventually};
 
 /// A client certificate with a CA of its own, as PEM. Distrusting that CA imitates an expiry, without a race against
@@ -36,6 +38,22 @@ impl Identity {
     }
 }
 
+/// Writes the recipe's files into a new directory, and returns that and the recipe's builder.
+fn use_recipe(server: &Server, identity: &Identity) -> (PathBuf, ClientBuilder) {
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("tls-{}", fastrand::u64(..)));
+    fs::create_dir(&directory).unwrap();
+    fs::write(directory.join("ca.crt"), server.ca_certificate().unwrap()).unwrap();
+    fs::write(directory.join("tls.crt"), &identity.chain).unwrap();
+    fs::write(directory.join("tls.key"), &identity.key).unwrap();
+
+    #[allow(deprecated, reason = "the library uses ring too")]
+    let provider = Arc::new(crypto::ring::default_provider());
+    let (host, _) = server.address().rsplit_once(':').unwrap();
+    let (user, password) = server.credentials();
+    let builder = recipe::builder(host, server.port(), &directory, provider).unwrap();
+    (directory, builder.credentials(user, password).prefix(server.prefix()))
+}
+
 /// Makes the server accept only `identity`, and closes the clients' connections.
 async fn accept_only(server: &Server, identity: &Identity, directory: &Path) {
     // A new path makes the server discard its TLS sessions, which a client could resume without a certificate.
@@ -55,24 +73,14 @@ async fn hold_survives_the_renewal_of_the_client_certificate() {
     if skip_in_container().await {
         return;
     }
-    #[allow(deprecated, reason = "the library uses ring too")]
-    let provider = Arc::new(crypto::ring::default_provider());
-
     let [old, new] = ["old", "new"].map(Identity::generate);
     let mutual_tls = Server::builder().arg("tls-auth-clients", "yes");
     let server = start_with_file(mutual_tls, &["tls-ca-cert-file"], &old.authority).await;
     let authority = server.ca_certificate().unwrap();
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("tls-{}", fastrand::u64(..)));
-    fs::create_dir(&directory).unwrap();
+    let (directory, builder) = use_recipe(&server, &old);
     let write = |name: &str, pem: &str| fs::write(directory.join(name), pem).unwrap();
-    write("ca.crt", authority);
-    write("tls.crt", &old.chain);
-    write("tls.key", &old.key);
 
-    let (host, _) = server.address().rsplit_once(':').unwrap();
-    let (user, password) = server.credentials();
-    let builder = recipe::builder(host, server.port(), &directory, provider).unwrap();
-    let client = builder.credentials(user, password).prefix(server.prefix()).connect().await.unwrap();
+    let client = builder.connect().await.unwrap();
     let guard = acquire_free(&client.lock("job").unwrap()).await;
     let stem = format!("{}{{a}}", server.prefix());
     let claim = claim(&fence_of(&client), &stem).await;
@@ -104,4 +112,17 @@ async fn hold_survives_the_renewal_of_the_client_certificate() {
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     fixed.inspect("job").await.expect_err("the server refuses the fixed certificate");
     fs::remove_dir_all(&directory).unwrap();
+}
+
+#[tokio::test]
+async fn reconnects_to_a_server_that_refuses_its_session_tickets() {
+    if skip_in_container().await {
+        return;
+    }
+    let identity = Identity::generate("client");
+    let server =
+        start_with_file(refusing_its_tickets("yes"), &["tls-ca-cert-file"], &identity.authority).await;
+    let (directory, builder) = use_recipe(&server, &identity);
+    assert_opens_later_connections(&server, builder).await;
+    fs::remove_dir_all(directory).unwrap();
 }

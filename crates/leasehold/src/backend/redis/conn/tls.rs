@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use fred::rustls::client::WebPkiServerVerifier;
+use fred::rustls::client::{Resumption, Tls12Resumption, WebPkiServerVerifier};
 use fred::rustls::crypto::{self, CryptoProvider};
 use fred::rustls::pki_types::pem::{self, PemObject};
 use fred::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -83,7 +83,10 @@ impl Settings {
             let loaded = system_roots()?;
             self.system.get_or_init(|| loaded)
         };
-        let config = client_config(trust, self.identity.as_deref(), self.other_name.clone())?;
+        let mut config = client_config(trust, self.identity.as_deref(), self.other_name.clone())?;
+        // Redis with `tls-session-caching no` refuses its own session tickets if it asks for client certificates. With TLS 1.2,
+        // rustls would offer the same ticket for every later connection. With TLS 1.3, it uses each ticket once.
+        config.resumption = Resumption::default().tls12_resumption(Tls12Resumption::SessionIdOnly);
         Ok(self.cached.get_or_init(|| TlsConnector::from(config).into()).clone())
     }
 }
