@@ -30,7 +30,8 @@ pub(super) async fn is_changing(store: &dyn ObjectStore, object: &Path, version:
     false
 }
 
-fn location(object: &Path) -> Option<Path> {
+/// Returns the path of the announcement for `object`.
+pub(super) fn location(object: &Path) -> Option<Path> {
     Path::parse(format!("{object}.leasehold-claim")).ok()
 }
 

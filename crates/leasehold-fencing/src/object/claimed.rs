@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use object_store::path::Path;
-use object_store::{Attribute, Attributes, Error, PutMode, UpdateVersion};
+use object_store::{Attribute, Attributes, Error, ObjectStoreExt, PutMode, UpdateVersion};
 
 use super::announcement::{self, CHECK_INTERVAL};
-use super::backend::{Backend, Snapshot, is_conflict};
+use super::backend::{Backend, Snapshot, is_broken_connection, is_conflict};
 use super::envelope::Envelope;
 use super::probe::Probes;
 use crate::claim_id::random_id;
@@ -150,6 +150,7 @@ impl FencedObject {
 
     async fn replace(&mut self, content: Option<Bytes>) -> Result<(), FenceError<Error>> {
         self.ensure_probed().await?;
+        let mut last_refusal = None;
         for _ in 0..MAX_CONFLICTS {
             let generation = self.generation.wrapping_add(1);
             if generation.is_multiple_of(CHECK_INTERVAL) {
@@ -172,11 +173,13 @@ impl FencedObject {
                 return Ok(());
             }
             // A conflicting put under the same claim is allowed. Retry and replace it.
+            last_refusal = Some(error);
         }
-        Err(too_many_conflicts(&self.path))
+        Err(too_many_conflicts(&self.path, last_refusal))
     }
 
     async fn raise_mark(&mut self, announced: &mut bool) -> Result<(), FenceError<Error>> {
+        let mut last_refusal = None;
         for attempt in 1..=MAX_CONFLICTS {
             let snapshot = self.backend.get(&self.path).await.map_err(FenceError::Store)?;
             let stored = snapshot.as_ref().and_then(|snapshot| snapshot.envelope.as_ref());
@@ -202,8 +205,11 @@ impl FencedObject {
                 }
                 _ => false,
             };
-            if !will_conflict && self.try_claim().await.map_err(FenceError::Store)? {
-                return Ok(());
+            if !will_conflict {
+                match self.try_claim().await {
+                    Err(error) if is_conflict(&error) => last_refusal = Some(error),
+                    result => return result.map_err(FenceError::Store),
+                }
             }
             // Repeat the announcement each time, because another claim may have replaced or deleted it.
             if let Some(claim_id) = busy_claim {
@@ -211,24 +217,21 @@ impl FencedObject {
                 announcement::write(&*self.backend.store, &self.path, &claim_id, &self.token).await;
             }
         }
-        Err(too_many_conflicts(&self.path))
+        Err(too_many_conflicts(&self.path, last_refusal))
     }
 
-    /// Writes the mark with the last known content. Returns `false` after a conflict.
-    async fn try_claim(&mut self) -> Result<bool, Error> {
+    /// Writes the mark with the last known content.
+    async fn try_claim(&mut self) -> Result<(), Error> {
         let creates = self.version.is_none();
         let envelope = self.next_envelope(self.content.clone(), 0);
-        let version = match self.try_put(&envelope).await {
-            Err(error) if is_conflict(&error) => return Ok(false),
-            result => result?,
-        };
+        let version = self.try_put(&envelope).await?;
         if creates {
             let body = envelope.header();
             let created = Snapshot { version, attributes: Attributes::new(), body, envelope: Some(envelope) };
             self.probes.update(&self.backend, &self.path, &created).await?;
             self.probes.create(&self.backend, &self.path, &created).await?;
         }
-        Ok(true)
+        Ok(())
     }
 
     /// Fails if the store ignores conditions. Probes it if the claim was not permitted to.
@@ -280,22 +283,36 @@ impl FencedObject {
         Envelope { token: self.token.clone(), put_id, content }
     }
 
-    /// Sends one put, conditional on the last known version.
+    /// Puts the object, conditional on the last known version.
     async fn try_put(&mut self, envelope: &Envelope) -> Result<UpdateVersion, Error> {
         let payload = [envelope.header(), envelope.content.clone().unwrap_or_default()].into_iter().collect();
         let mode = self.version.clone().map_or(PutMode::Create, PutMode::Update);
-        let version = self.backend.put(&self.path, payload, mode, &self.attributes).await?;
+        let version = match self.backend.put(&self.path, payload, mode, &self.attributes).await {
+            // A store that hangs up on a large upload does so for every conflict, and not only for the probe.
+            Err(error) if is_broken_connection(&error) && self.has_other_version().await => {
+                return Err(Error::Precondition { path: self.path.to_string(), source: error.into() });
+            }
+            result => result?,
+        };
         self.version = Some(version.clone());
         self.generation = envelope.generation();
         self.content.clone_from(&envelope.content);
         Ok(version)
     }
+
+    /// Returns whether the store has another version than the last known one, or `false` if it does not say.
+    async fn has_other_version(&self) -> bool {
+        let known = self.version.as_ref().map(|version| &version.e_tag);
+        self.backend.store.head(&self.path).await.is_ok_and(|stored| Some(&stored.e_tag) != known)
+    }
 }
 
-fn too_many_conflicts(path: &Path) -> FenceError<Error> {
+/// The message quotes the store, because a store can also refuse every put, as for an immutable object.
+fn too_many_conflicts(path: &Path, last_refusal: Option<Error>) -> FenceError<Error> {
+    let reason = last_refusal.map(|error| format!("; the store's last refusal: {error}")).unwrap_or_default();
     FenceError::Store(Error::Precondition {
         path: path.to_string(),
-        source: "too many conflicting writes".into(),
+        source: format!("too many conflicting writes{reason}").into(),
     })
 }
 

@@ -17,8 +17,7 @@ use crate::token::Token;
 /// A fence for individual objects. Each object stores its mark in a header line and is only changed by
 /// conditional puts.
 ///
-/// The store must support conditional puts by `ETag` or version. S3, Google Cloud Storage, Azure and the
-/// in-memory store do. The local file system does not, and returns an error.
+/// The [store](Self#which-stores-work) must support conditional puts by `ETag` or version.
 ///
 /// Other readers must skip the first line or use [`content_of`](crate::content_of). An existing unfenced
 /// object keeps its content when it is first claimed.
@@ -51,6 +50,25 @@ use crate::token::Token;
 /// # Ok(()) }
 /// ```
 ///
+/// # Which stores work
+///
+/// | Store | Result |
+/// |---|---|
+/// | SeaweedFS 4.18, MinIO of January 2025, `object_store`'s `InMemory` | Works, and this crate's tests cover it. On that MinIO, a put recreates a deleted object instead of failing with [`NoClaim`](FenceError::NoClaim). |
+/// | Versity Gateway 1.8, Azurite 3.37 | Works, but the tests do not cover it. |
+/// | Garage 2.2 | Refused, because it [ignores conditions](Self#stores-that-ignore-conditions). |
+/// | The local file system | Returns an error, because it has no conditional updates. |
+/// | SeaweedFS 4.09, the server of moto 5.2 | Accepted, but **not safe**, because its conditional puts are not atomic. moto lost a confirmed put in 7 of 3,000 races. |
+/// | Amazon S3, Google Cloud Storage, Azure | Not tested. They offer conditional puts. |
+///
+/// The fence cannot detect whether a store checks the condition and writes in one atomic step. To test another store,
+/// run [`conformance`](crate::conformance()) on it. That needs an adapter, because `ObjectFence` is not a
+/// [`FencedStore`](crate::FencedStore): implement that trait with one object for each resource.
+///
+/// **Reads must not be cached.** Google Cloud Storage can serve a public object from its cache, and so can a proxy. Later
+/// claims then fail, and a holder that claims twice can lose its own update. Set `Cache-Control: no-store` through
+/// [`attributes`](Self::attributes).
+///
 /// # Stale holders
 ///
 /// A claim changes the object's version, so a put that was in flight at that time is rejected however late
@@ -82,10 +100,8 @@ use crate::token::Token;
 /// A working store rejects these puts. If the store accepts one, that claim and all later calls fail with
 /// [`Error::NotSupported`]. Like any put to such a store, the accepted one can overwrite a concurrent write.
 ///
-/// The probe cannot show that a store checks the condition and writes in one atomic step. Run
-/// [`conformance`](crate::conformance()) against a store that does not guarantee this. `SeaweedFS` 4.18 passes, whereas
-/// 4.09 passes the probe but loses overlapping claims. This crate is tested with `SeaweedFS` and an in-memory store
-/// that loses replies, not with Amazon S3.
+/// Some stores, such as Versity Gateway, reject a large upload by closing the connection. The fence then tests `If-Match`
+/// with empty puts to the temporary object `<path>.leasehold-claim`.
 ///
 /// # Cost and permissions
 ///
@@ -104,14 +120,17 @@ use crate::token::Token;
 /// | `s3:GetObject`, `s3:PutObject` | Every claim and put. |
 /// | `s3:ListBucket` | Claiming an object that does not exist. Without it, S3 replies 403 instead of 404. |
 /// | `s3:PutObjectTagging` | [`tags`](Self::tags) |
-/// | `s3:GetObject`, `s3:PutObject` and `s3:DeleteObject` on `<path>.leasehold-claim` | Optional. Without the first two, a busy stale holder can make a claim fail. Without the last, the announcement stays, which is harmless. |
+/// | `s3:GetObject`, `s3:PutObject` and `s3:DeleteObject` on `<path>.leasehold-claim` | Optional on most stores. Without the first two, a busy stale holder can make a claim fail. A store that closes the connection of a rejected upload needs `s3:PutObject`. Without the last, the temporary object stays, which is harmless. |
 ///
 /// # Lost replies
 ///
-/// `object_store` retries automatically, so a retry can conflict with its own first attempt. Every put
-/// therefore has an ID, and after a conflict the fence reads the object to see whether its put was
-/// applied. If a newer holder has claimed in the meantime, the put is reported as stale even if it was
-/// applied. In that case the newer holder has seen its content.
+/// `object_store` retries automatically, and the fence repeats a put once if its connection breaks. A retry can conflict
+/// with its own first attempt. Every put therefore has an ID, and after a conflict the fence reads the object to see
+/// whether its put was applied.
+///
+/// If a newer holder has claimed in the meantime, the put is reported as stale even if it was applied. In that case the
+/// newer holder has seen its content. If another task with the same token has put in the meantime, the put is applied
+/// again.
 #[doc(alias("S3Fence", "BlobFence"))]
 #[derive(Clone)]
 pub struct ObjectFence {
@@ -147,9 +166,11 @@ impl ObjectFence {
         self
     }
 
-    /// Sets attributes that every claim and put writes. The object keeps its other attributes.
+    /// Sets attributes that every claim and put writes. The object keeps its other attributes. A key of the metadata replaces
+    /// a stored key in any letter case.
     ///
-    /// Use this for the storage class, which `object_store` cannot read and a put would otherwise reset.
+    /// Use this for the storage class, which `object_store` cannot read and a put would otherwise reset, and to
+    /// [prevent caching](Self#which-stores-work).
     ///
     /// # Examples
     ///
@@ -157,8 +178,11 @@ impl ObjectFence {
     /// # let store = std::sync::Arc::new(object_store::memory::InMemory::new());
     /// use object_store::{Attribute, Attributes};
     ///
-    /// let class = Attributes::from_iter([(Attribute::StorageClass, "STANDARD_IA")]);
-    /// let fence = leasehold_fencing::ObjectFence::new(store, "reports").attributes(class);
+    /// let attributes = Attributes::from_iter([
+    ///     (Attribute::StorageClass, "STANDARD_IA"),
+    ///     (Attribute::CacheControl, "no-store"),
+    /// ]);
+    /// let fence = leasehold_fencing::ObjectFence::new(store, "reports").attributes(attributes);
     /// ```
     #[must_use]
     #[doc(alias = "storage_class")]

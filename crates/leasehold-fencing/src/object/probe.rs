@@ -2,13 +2,18 @@
 //!
 //! A probe writes the fenced object's own body back with a condition that cannot hold. A working store
 //! rejects it, so a probe needs no further permissions and leaves nothing to clean up.
+//!
+//! Some stores reject a large upload before its end and hang up, so that the client cannot read the reply. The probe
+//! then uses empty puts to the path of the [announcement]. It never sends other content to the fenced object, because a
+//! store that ignores conditions would keep that content.
 
 use std::sync::OnceLock;
 
 use object_store::path::Path;
-use object_store::{Attributes, Error, PutMode, UpdateVersion};
+use object_store::{Attributes, Error, ObjectStoreExt, PutMode, PutPayload, UpdateVersion};
 
-use super::backend::{Backend, Snapshot, is_conflict};
+use super::announcement;
+use super::backend::{Backend, Snapshot, is_broken_connection, is_conflict};
 
 /// Whether the store enforces each condition. A probe that fails or is cancelled records nothing.
 ///
@@ -50,8 +55,15 @@ impl Probes {
                 e_tag: object.version.e_tag.as_ref().map(|_| format!("\"{:x}\"", u128::MAX)),
                 version: object.version.version.as_ref().map(|_| i64::MAX.to_string()),
             });
-            let put = backend.put(path, object.body.clone().into(), mode, &object.attributes);
-            let _ = self.update.set(is_rejected(put.await)?);
+            let put = backend.put(path, object.body.clone().into(), mode.clone(), &object.attributes);
+            let enforced = match is_rejected(put.await) {
+                Err(error) if is_broken_connection(&error) => {
+                    let side_path = announcement::location(path).ok_or(error)?;
+                    rejects_empty_update(backend, &side_path, &mode).await?
+                }
+                result => result?,
+            };
+            let _ = self.update.set(enforced);
         }
         self.check()
     }
@@ -75,6 +87,24 @@ impl Probes {
         }
         self.check()
     }
+}
+
+/// Returns whether the store rejects an empty put to `path` with the condition `impossible`.
+async fn rejects_empty_update(backend: &Backend, path: &Path, impossible: &PutMode) -> Result<bool, Error> {
+    let attributes = Attributes::new();
+    let put = |mode| backend.put(path, PutPayload::new(), mode, &attributes);
+    // The object must exist, because a store that compares no versions may still reject the update of a missing one.
+    let created = !is_rejected(put(PutMode::Create).await)?;
+    let enforced = match is_rejected(put(impossible.clone()).await) {
+        // Another claim may just have deleted the object. MinIO then accepts the put, which creates it again.
+        Ok(false) => is_rejected(put(impossible.clone()).await),
+        result => result,
+    };
+    if created {
+        // An empty object announces nothing, so it is harmless if it stays.
+        let _ = backend.store.delete(path).await;
+    }
+    enforced
 }
 
 fn is_rejected(result: Result<UpdateVersion, Error>) -> Result<bool, Error> {

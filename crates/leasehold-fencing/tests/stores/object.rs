@@ -19,6 +19,8 @@ use object_store::{
 };
 use tokio::sync::Mutex;
 
+use crate::support::s3_mock::e_tag;
+
 /// The faults to inject into the next put.
 #[derive(Debug, Default)]
 struct Faults {
@@ -28,6 +30,8 @@ struct Faults {
     repeat: AtomicBool,
     /// The put is not applied, and fails with an error that does not say so.
     lose_put: AtomicBool,
+    /// This put and all later ones fail with a conflict, as for an immutable object.
+    refuse_all: AtomicBool,
     puts: AtomicU32,
 }
 
@@ -45,13 +49,6 @@ impl fmt::Display for Unreliable {
     }
 }
 
-fn digest(body: &[u8]) -> String {
-    use std::hash::{DefaultHasher, Hash, Hasher};
-    let mut hasher = DefaultHasher::new();
-    body.hash(&mut hasher);
-    format!("\"{:x}\"", hasher.finish())
-}
-
 fn conflict(path: &Path) -> Error {
     Error::Precondition { path: path.to_string(), source: "changed".into() }
 }
@@ -63,7 +60,7 @@ fn lost() -> Error {
 impl Unreliable {
     async fn e_tag_of(&self, path: &Path) -> Option<String> {
         let body = self.inner.get(path).await.ok()?.bytes().await.ok()?;
-        Some(digest(&body))
+        Some(e_tag(&body))
     }
 }
 
@@ -75,6 +72,9 @@ impl ObjectStore for Unreliable {
         self.faults.puts.fetch_add(1, Ordering::SeqCst);
         if self.faults.lose_put.swap(false, Ordering::SeqCst) {
             return Err(lost());
+        }
+        if self.faults.refuse_all.load(Ordering::SeqCst) {
+            return Err(Error::AlreadyExists { path: path.to_string(), source: "it is immutable".into() });
         }
         let current = self.e_tag_of(path).await;
         match &options.mode {
@@ -232,6 +232,43 @@ async fn preserves_attributes() {
     let mut object = fence.claim(&token("reports", 7, 1), &path).await.unwrap();
     object.put("[]").await.unwrap();
     assert_eq!(store.get(&path).await.unwrap().attributes, json);
+}
+
+/// S3 returns the keys of metadata in lower case, whereas the in-memory store keeps their case.
+#[tokio::test]
+async fn metadata_of_the_fence_replaces_a_stored_key_in_any_case() {
+    let metadata = |pairs: [(&'static str, &'static str); 2]| {
+        Attributes::from_iter(pairs.map(|(key, value)| (Attribute::Metadata(key.into()), value)))
+    };
+    for stored_key in ["owner", "Owner", "OWNER"] {
+        let store = Arc::new(InMemory::new());
+        let path = Path::from("today");
+        let attributes = metadata([(stored_key, "old"), ("team", "sales")]);
+        store.put_opts(&path, "{}".into(), attributes.into()).await.unwrap();
+        let owner = Attributes::from_iter([(Attribute::Metadata("Owner".into()), "new")]);
+        let fence = ObjectFence::new(store.clone(), "reports").attributes(owner);
+        let expected = metadata([("Owner", "new"), ("team", "sales")]);
+
+        let mut object = fence.claim(&token("reports", 7, 1), &path).await.unwrap();
+        assert_eq!(store.get(&path).await.unwrap().attributes, expected);
+        object.put("[]").await.unwrap();
+        assert_eq!(store.get(&path).await.unwrap().attributes, expected);
+    }
+}
+
+#[tokio::test]
+async fn error_after_too_many_conflicts_has_the_reason_of_the_store() {
+    let (store, fence) = store();
+    let path = Path::from("today");
+    let mut object = fence.claim(&token("reports", 7, 1), &path).await.unwrap();
+    store.faults.refuse_all.store(true, Ordering::SeqCst);
+    let put = object.put("value").await.unwrap_err();
+    let claim = fence.claim(&token("reports", 8, 2), &path).await.unwrap_err();
+    for error in [put, claim] {
+        assert!(matches!(error, FenceError::Store(Error::Precondition { .. })), "{error:?}");
+        let text = error.to_string();
+        assert!(text.contains("too many conflicting writes") && text.contains("it is immutable"), "{text}");
+    }
 }
 
 /// The stale holder puts between any two requests of the claim, from two handles in turn.

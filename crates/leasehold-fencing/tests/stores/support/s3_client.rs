@@ -1,4 +1,4 @@
-//! S3 clients for the test server, and a proxy that changes or rejects their requests.
+//! S3 clients for the test servers, and a proxy that changes or rejects their requests.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,8 +19,10 @@ use tokio::net::TcpListener;
 use tokio::sync::Mutex;
 
 pub(crate) const BUCKET: &str = "tests";
+pub(super) const ACCESS_KEY: &str = "tests";
+pub(super) const SECRET_KEY: &str = "secret-of-the-tests";
 
-/// Plain HTTP for `object_store`, which is built without its own client.
+/// Plain HTTP for `object_store`, which repeats only the requests that the server fails with 500.
 #[derive(Debug, Clone)]
 struct Transport(Client<TcpConnector, Body>);
 
@@ -66,15 +68,37 @@ pub(crate) async fn send(method: Method, url: &str, body: &str) -> Result<HttpRe
 }
 
 /// The endpoint and the credentials are explicit, so the client never looks for them elsewhere.
-/// Requests are not signed, because the proxy changes their headers.
-pub(crate) fn direct(endpoint: &str) -> Arc<dyn ObjectStore> {
-    let builder = AmazonS3Builder::new()
+fn builder(endpoint: &str) -> AmazonS3Builder {
+    AmazonS3Builder::new()
         .with_endpoint(endpoint)
         .with_bucket_name(BUCKET)
-        .with_access_key_id("tests")
-        .with_secret_access_key("unused")
+        .with_access_key_id(ACCESS_KEY)
+        .with_secret_access_key(SECRET_KEY)
+}
+
+/// Returns a client as applications have it: with `object_store`'s own HTTP client, signatures and retries.
+pub(crate) fn standard(endpoint: &str) -> Arc<dyn ObjectStore> {
+    Arc::new(standard_builder(endpoint).build().unwrap())
+}
+
+pub(super) fn standard_builder(endpoint: &str) -> AmazonS3Builder {
+    // reqwest needs a provider even for plain HTTP. Another test may already have installed it.
+    #[allow(deprecated, reason = "the library uses ring too")]
+    let _ = fred::rustls::crypto::ring::default_provider().install_default();
+    let options = ClientOptions::new()
+        .with_allow_http(true)
+        .with_no_system_certificates(true)
+        // reqwest ignores the proxies of the environment only if it is given another one. This one is never used.
+        .with_proxy_url(endpoint)
+        .with_proxy_excludes("127.0.0.1");
+    builder(endpoint).with_client_options(options)
+}
+
+/// Requests are not signed, because the proxy changes their headers.
+pub(crate) fn direct(endpoint: &str) -> Arc<dyn ObjectStore> {
+    let builder = builder(endpoint)
         .with_skip_signature(true)
-        // A bulk delete needs a crypto provider.
+        // The proxy's filters recognize an object by the path of the request.
         .with_disable_bulk_delete(true)
         .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
         .with_http_connector(Transport::new());

@@ -2,7 +2,7 @@
 
 use std::net::TcpListener;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::Child;
 use std::time::{Duration, Instant};
 
 use axum::http::Method;
@@ -11,18 +11,7 @@ use leasehold_testkit::eventually;
 use tokio::sync::OnceCell;
 
 use super::s3_client::{BUCKET, send};
-
-/// Runs a command in the directory `$1` until standard input closes, then kills it and removes its files.
-/// The server always creates its gRPC sockets, `$2`, in `/tmp`.
-const SUPERVISOR: &str = r#"
-directory=$1 sockets=$2; shift 2
-cd "$directory" || exit
-trap '' INT
-"$@" >log 2>&1 &
-read -r _
-kill -9 $!; wait
-rm -rf "$directory" $sockets
-"#;
+use super::supervisor::{find_program, supervised};
 
 struct Server {
     endpoint: String,
@@ -33,21 +22,13 @@ struct Server {
 /// Returns the URL of the shared server, or prints a notice and returns `None` if it is not installed.
 pub(crate) async fn endpoint() -> Option<&'static str> {
     static SERVER: OnceCell<Server> = OnceCell::const_new();
-    let Some(program) = program() else {
+    let Some(program) = find_program("LEASEHOLD_TEST_WEED", "weed") else {
         leasehold_testkit::skip_missing(
             "the S3 server is missing; install SeaweedFS, and set LEASEHOLD_TEST_WEED to its `weed`",
         );
         return None;
     };
     Some(&SERVER.get_or_init(|| start(program)).await.endpoint)
-}
-
-fn program() -> Option<PathBuf> {
-    if let Some(program) = std::env::var_os("LEASEHOLD_TEST_WEED") {
-        return std::fs::canonicalize(program).ok();
-    }
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).map(|directory| directory.join("weed")).find(|file| file.is_file())
 }
 
 async fn start(program: PathBuf) -> Server {
@@ -70,17 +51,14 @@ async fn start(program: PathBuf) -> Server {
         endpoint = format!("http://127.0.0.1:{http}");
     }
 
-    let mut command = Command::new("sh");
-    // The server reads credentials, proxies and configuration from the environment.
-    command.env_clear().env("PATH", "/usr/bin:/bin").env("HOME", &directory);
+    // The server always creates its gRPC sockets in `/tmp`.
+    let mut command = supervised(&program, &directory, &sockets);
     // One volume is enough.
     command.env("WEED_MASTER_VOLUME_GROWTH_COPY_1", "1");
-    command.args(["-c", SUPERVISOR, "sh"]).arg(&directory).arg(sockets.join(" ")).arg(program);
     command.args(["server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false"]);
     command.args(["-master.peers=none", "-master.volumeSizeLimitMB=64", "-volume.minFreeSpace=0"]);
     command.args(["-s3", "-s3.config=s3.json", "-s3.iam=false", "-s3.port.iceberg=0"]);
     command.args(["-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock"]).args(port_options);
-    command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
     let server = Server { endpoint, _supervisor: command.spawn().unwrap() };
 
     // The server is ready only after the second object. Version 4.18 accepts the first at once, but delays later
