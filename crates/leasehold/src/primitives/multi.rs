@@ -8,7 +8,7 @@ use super::deadline::Deadline;
 use super::lock::{Lock, outcome_label};
 use super::shared_options::{HoldOptions, MapLocks, shared_options};
 use crate::base::{AcquireTimer, HoldState};
-use crate::engine::{self, Acquired};
+use crate::engine::{self, Acquired, TriedOwners};
 use crate::guard::{AllGuard, AllHeld, Guard};
 use crate::lease::LeaseKind;
 use crate::types::{Done, Error};
@@ -181,7 +181,8 @@ impl AllLocks {
         let deadline = Deadline::start(&self.locks[0]);
         // The metrics count one acquisition per lock.
         let timers: Vec<_> = self.locks.iter().map(|lock| AcquireTimer::begin(&lock.spec.class)).collect();
-        match self.try_all(deadline, reentry).await {
+        let mut tried = TriedOwners::default();
+        let result = match self.try_all(deadline, reentry, &mut tried).await {
             // The waits retry during an outage, and record their own metrics.
             Err(error) if deadline.continues_after_first_try(&error) => {
                 timers.into_iter().for_each(AcquireTimer::forget);
@@ -193,7 +194,8 @@ impl AllLocks {
                 }
                 result
             }
-        }
+        };
+        result.map_err(|error| tried.replace_own_busy(error))
     }
 
     shared_options!(pub);
@@ -208,7 +210,12 @@ impl AllLocks {
         self.try_map_locks(|lock| lock.min_hold(minimum))
     }
 
-    async fn try_all(&self, deadline: Deadline<'_>, reentry: Reentry) -> Result<AllGuard, Error> {
+    async fn try_all(
+        &self,
+        deadline: Deadline<'_>,
+        reentry: Reentry,
+        tried: &mut TriedOwners,
+    ) -> Result<AllGuard, Error> {
         let driver = &self.locks[0].driver;
         let mut guards = Vec::with_capacity(self.locks.len());
         let mut specs = Vec::new();
@@ -224,7 +231,7 @@ impl AllLocks {
                 || specs.windows(2).all(|pair| pair[0].keys.hashed_part() == pair[1].keys.hashed_part())
         };
         if one_script() {
-            match deadline.reply(Box::pin(engine::try_acquire_all(&driver.context, &specs))).await {
+            match deadline.reply(Box::pin(engine::try_acquire_all(&driver.context, &specs, tried))).await {
                 Ok(Acquired::Held(records)) => {
                     guards.extend(records.into_iter().map(hold));
                     return Ok(AllGuard::new(guards));

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use crate::base::{ServerTime, holder_info};
+use crate::base::{OwnerId, ServerTime, holder_info};
 
 /// Describes why a lock was not acquired: its holder, the remaining lease, and the position in the queue.
 ///
@@ -58,6 +58,11 @@ impl Busy {
 
     pub(crate) fn with_lock(self, lock: &str) -> Self {
         Self { lock: lock.into(), ..self }
+    }
+
+    /// Returns the owner that holds the lock, if that is a leasehold client.
+    pub(crate) fn holder_id(&self) -> Option<OwnerId> {
+        self.holder()?.client()?.owner().parse().ok()
     }
 
     /// Returns the name of the lock that was busy, including the prefix. For a multi-lock, it is one of its locks.

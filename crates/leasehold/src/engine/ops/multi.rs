@@ -13,14 +13,34 @@ use std::time::Duration;
 use tracing::debug;
 
 use super::acquire::acquisition::{Accepted, Acquired, Acquisition};
+use super::acquire::busy::unreleased_attempt;
 use super::release::release_in_background;
 use super::retry::may_retry;
 use crate::backend::api::{AcquireAll, AcquireAllReply};
-use crate::base::Moment;
+use crate::base::{Moment, OwnerId};
 use crate::engine::context::Context;
 use crate::engine::state::waitlist::{FullLease, RequestEnd, foreign_data_error};
 use crate::engine::state::{Record, Spec};
 use crate::types::{Error, ErrorKind};
+
+/// The owners that [`try_acquire_all`] has used for one call.
+///
+/// The call may go on to acquire its locks one by one. Those acquisitions do not know these owners, whose releases may not
+/// have arrived yet.
+#[derive(Default)]
+pub(crate) struct TriedOwners(Vec<OwnerId>);
+
+impl TriedOwners {
+    /// Replaces a `Busy` that names one of these owners with `Unavailable`. Returns any other error unchanged.
+    pub(crate) fn replace_own_busy(&self, error: Error) -> Error {
+        match error.busy() {
+            Some(busy) if busy.holder_id().is_some_and(|holder| self.0.contains(&holder)) => {
+                Error::from(unreleased_attempt()).with_lock(busy.lock())
+            }
+            _ => error,
+        }
+    }
+}
 
 /// Acquires all locks if all are free, and otherwise reports the first busy one. All get the lease of the first.
 ///
@@ -28,6 +48,7 @@ use crate::types::{Error, ErrorKind};
 pub(crate) async fn try_acquire_all(
     context: &Context,
     specs: &[Arc<Spec>],
+    tried: &mut TriedOwners,
 ) -> Result<Acquired<Vec<Arc<Record>>>, Error> {
     // The locks share one request, so the first also stands for all of them in errors that concern no particular lock.
     let Some(first) = specs.first() else { return Ok(Acquired::Held(Vec::new())) };
@@ -55,6 +76,7 @@ pub(crate) async fn try_acquire_all(
         let mut sent = Vec::new();
         for acquisition in &all {
             locks.push((&acquisition.spec.keys, acquisition.owner));
+            tried.0.push(acquisition.owner);
             sent.push(acquisition.begin_other_request()?);
         }
         let request = AcquireAll { locks, lease: first.lease, holder_info: &first.holder_info };
@@ -77,14 +99,18 @@ pub(crate) async fn try_acquire_all(
             // `contention` describes what blocks the lock at `index`. Here and below, an index that is out of range
             // falls back to the first lock, so that a malformed reply cannot cause a panic.
             Ok(AcquireAllReply::Busy(index, contention)) => {
+                let blocked = all.get(index).unwrap_or(&all[0]);
                 // The key holds another program's value that is not a lock or never expires, so waiting is useless.
                 if let Some(message) = foreign_data_error(&contention) {
-                    let acquisition = all.get(index).unwrap_or(&all[0]);
-                    return Err(acquisition.annotate(Error::new(ErrorKind::Foreign, message)));
+                    return Err(blocked.annotate(Error::new(ErrorKind::Foreign, message)));
                 }
-                let lock = specs.get(index).unwrap_or(first).keys.full_name();
-                // Reports the lock as busy, unless the replicas that must acknowledge holds are missing.
-                return all[0].confirm_busy(contention.with_lock(lock)).await;
+                match blocked.note_busy(contention, sent[0])? {
+                    // Reports the lock as busy, unless the replicas that must acknowledge holds are missing.
+                    Some(busy) => return all[0].confirm_busy(busy).await,
+                    // The holder is an earlier owner of this call. The backoff below lets its release reach the server.
+                    None if may_retry(retry) => {}
+                    None => return Err(blocked.error(unreleased_attempt())),
+                }
             }
             // The name at `index` is in use by another kind of primitive.
             Ok(AcquireAllReply::Refused(index, error)) => {

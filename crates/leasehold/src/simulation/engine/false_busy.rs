@@ -1,6 +1,7 @@
 //! Replies that show a holder, although no other owner has the lock at the time limit.
 
 use super::*;
+use crate::AllLocks;
 use crate::simulation::world::PushFault;
 
 /// Lets another client hold the lock, and makes the rig's client subscribe and then miss its grants.
@@ -85,5 +86,65 @@ fn busy_never_names_an_earlier_owner_of_the_call() {
         rig.until("wait").await;
         release(holder).await;
         release(ends_within(SECOND, waiter).await.unwrap()).await;
+    });
+}
+
+/// Returns the multi-lock of `a` and `b`, whose first reply arrives after more than half of its lease.
+fn multi_lock_with_a_late_reply(rig: &Rig) -> AllLocks {
+    rig.plan("acquire_all", [DelayReply(ms(600))]);
+    rig.client.all(["a", "b"]).unwrap().renewed(SECOND).unwrap()
+}
+
+/// The second attempt overtakes the release of one lock.
+#[test]
+fn multi_lock_retries_if_its_own_earlier_attempt_blocks_it() {
+    for release in ["release 1", "release 2"] {
+        Rig::run(async |rig| {
+            let all = multi_lock_with_a_late_reply(&rig);
+            rig.plan(release, [DelayRequest(ms(15))]);
+            assert!(all.no_wait().acquire().await.unwrap().is_held());
+            assert_eq!(rig.count("acquire_all"), 3);
+        });
+    }
+}
+
+#[test]
+fn multi_lock_is_unavailable_while_its_own_earlier_attempt_blocks_it() {
+    Rig::run(async |rig| {
+        let all = multi_lock_with_a_late_reply(&rig);
+        rig.plan("release 2", [DelayRequest(SECOND)]);
+        let error = all.no_wait().acquire().await.unwrap_err();
+        assert_eq!((error.kind(), error.lock()), (ErrorKind::Unavailable, Some("b")), "{error}");
+        assert_eq!(rig.count("acquire_all"), 3);
+    });
+}
+
+/// The call then waits for each lock, as a new owner that has made no earlier attempt.
+#[test]
+fn waiting_multi_lock_is_not_busy_because_of_its_first_try() {
+    Rig::run(async |rig| {
+        rig.plan("acquire_all", [LoseReply, RESET, RESET]);
+        rig.plan("release", repeat(RESET));
+        let error = rig.client.all(["a", "b"]).unwrap().max_wait(SECOND).acquire().await.unwrap_err();
+        assert_eq!((error.kind(), error.lock()), (ErrorKind::Unavailable, Some("a")), "{error}");
+    });
+}
+
+#[test]
+fn multi_lock_that_another_owner_blocks_is_busy_after_one_request() {
+    Rig::run(async |rig| {
+        let (_process, other) = rig.other().await;
+        for client in [&other, &rig.client] {
+            let holder = hold(&client.lock("b").unwrap()).await;
+            rig.sent();
+            let error = rig.client.all(["a", "b"]).unwrap().no_wait().acquire().await.unwrap_err();
+            let busy = error.busy().unwrap();
+            assert_eq!(
+                (busy.lock(), busy.holder().unwrap().client().unwrap().owner()),
+                ("b", &*holder.owner_id())
+            );
+            assert_eq!(rig.sent().len(), 1);
+            release(holder).await;
+        }
     });
 }

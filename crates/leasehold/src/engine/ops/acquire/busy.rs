@@ -11,14 +11,28 @@ use std::time::Duration;
 
 use super::acquisition::{Acquired, Acquisition};
 use crate::backend::api::{BackendError, BackendErrorKind};
-use crate::base::Kind;
+use crate::base::{Kind, Moment};
+use crate::engine::state::Sighting;
 use crate::engine::state::waitlist::{PendingAcquire, Stage};
 use crate::types::{Busy, Error, ErrorKind, Phase};
 
 /// How long before the limit a request may have been sent, if its reply is to describe the moment of the limit.
 pub(crate) const MAX_AGE_OF_BUSY: Duration = Duration::from_millis(100);
 
+/// Returns the error for a call that only the hold of its own earlier owner blocks.
+pub(in crate::engine::ops) fn unreleased_attempt() -> BackendError {
+    let message = "an earlier attempt of this call has not been released yet";
+    BackendError::maybe_applied(BackendErrorKind::Unavailable, message)
+}
+
 impl Acquisition<'_> {
+    /// Records the holder that the reply to a request for several locks has shown. Returns what the call may report, or
+    /// `None` if that holder is an earlier owner of this call.
+    pub(in crate::engine::ops) fn note_busy(&self, busy: Busy, sent: Moment) -> Result<Option<Busy>, Error> {
+        self.context.table().waitlist.on_blocker(self.owner, Some(Sighting { busy, at: sent }));
+        self.read(|pending| pending.busy().cloned())
+    }
+
     /// Returns what blocked the caller at its time limit, or `None` if no reply from about that time shows it.
     ///
     /// Fails with the error of the latest request, if that failed.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tracing::debug;
 
 use super::acquisition::{Accepted, Acquired, Acquisition};
+use super::busy::unreleased_attempt;
 use super::claim::accept_win;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::engine::context::Context;
@@ -54,11 +55,7 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
                 Some(busy) => return acquisition.confirm_busy(busy).await,
                 // The holder is an earlier owner of this call. The backoff lets its release reach the server.
                 None if may_retry(retry) => context.back_off(retry).await,
-                None => {
-                    let message = "an earlier attempt of this call has not been released yet";
-                    return Err(acquisition
-                        .error(BackendError::maybe_applied(BackendErrorKind::Unavailable, message)));
-                }
+                None => return Err(acquisition.error(unreleased_attempt())),
             },
             // The server has made the owner the holder. `accept_win` starts the hold, after a claim if it needs one.
             Stage::Ready(Ok(WaitEnd::Won(win))) => match accept_win(acquisition, win).await? {

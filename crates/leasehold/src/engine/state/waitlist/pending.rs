@@ -14,7 +14,7 @@ use crate::engine::state::crowd::{Crowd, Weight};
 use crate::engine::state::sighting::Sighting;
 use crate::engine::state::spec::Spec;
 use crate::lease::GrantedLease;
-use crate::types::{Busy, Holder};
+use crate::types::Busy;
 
 /// How many of a call's earlier owners it remembers. The releases of older ones have had that many retries to arrive.
 const MAX_FORMER_OWNERS: usize = 16;
@@ -335,12 +335,13 @@ impl PendingAcquire {
     /// Records what the reply to a request of `owner` that was sent at `sent` has shown of the holder. The time of its
     /// arrival proves nothing, because the network may have delayed it.
     ///
-    /// Every `Busy` that a call reports is built here. A call does not block itself, so a reply that names one of its own
-    /// owners leaves it without a sighting. That can be a grant that has crossed a withdrawal, or a hold or a vote whose
-    /// release has not arrived.
+    /// A call does not block itself, so a reply that names one of its own owners leaves it without a sighting. That can be a
+    /// grant that has crossed a withdrawal, or a hold or a vote whose release has not arrived.
+    ///
+    /// Every `Busy` that comes from the server passes through here. The calls of a crowd share their delegate's, which is
+    /// compared only with the owners of that delegate.
     pub(super) fn note_busy(&mut self, owner: OwnerId, busy: Busy, sent: Moment) {
-        let holder = busy.holder().and_then(Holder::client).and_then(|holder| holder.owner().parse().ok());
-        let is_own = holder.is_some_and(|OwnerId { client, count }| {
+        let is_own = busy.holder_id().is_some_and(|OwnerId { client, count }| {
             client == owner.client && (count == owner.count || self.former_owners.contains(&count))
         });
         let busy = busy.with_lock(self.spec.keys.full_name());

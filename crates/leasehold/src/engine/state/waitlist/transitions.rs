@@ -446,7 +446,7 @@ impl Waitlist {
     }
 
     /// Records what blocks an owner, which its call reports if it ends without the lock. This comes from the reply to a
-    /// withdrawal, or from a crowd. Without a `blocker`, an earlier sighting is out of date.
+    /// withdrawal or to a request for several locks, or from a crowd. Without a `blocker`, an earlier sighting is out of date.
     pub(crate) fn on_blocker(&mut self, owner: OwnerId, blocker: Option<Sighting>) {
         let Some(pending) = self.owners.get_mut(&owner.count) else { return };
         match blocker {
