@@ -90,7 +90,7 @@ impl FencedObject {
     ///
     /// - [`Stale`](FenceError::Stale) or [`Duplicate`](FenceError::Duplicate) if the token is rejected.
     /// - [`NoClaim`](FenceError::NoClaim) if the object was deleted or overwritten without the fence.
-    ///   Earlier reads are then invalid.
+    ///   Earlier reads are then invalid. [MinIO](crate::ObjectFence#which-stores-work) recreates a deleted object instead.
     /// - [`Store`](FenceError::Store) if the store fails. The put may have been applied, or may still be.
     ///   Putting the same content again is safe, but claiming again and repeating a change can apply it
     ///   twice.
@@ -165,7 +165,9 @@ impl FencedObject {
             };
             let snapshot = self.require_claim(snapshot)?;
             let applied = snapshot.envelope.as_ref().is_some_and(|stored| stored.put_id == envelope.put_id);
-            if !applied && !is_conflict(&error) {
+            let conflicts =
+                is_conflict(&error) || self.is_hidden_conflict(&error, snapshot.version.e_tag.as_ref());
+            if !applied && !conflicts {
                 return Err(FenceError::Store(error));
             }
             self.update_from(Some(snapshot));
@@ -207,7 +209,7 @@ impl FencedObject {
             };
             if !will_conflict {
                 match self.try_claim().await {
-                    Err(error) if is_conflict(&error) => last_refusal = Some(error),
+                    Err(error) if self.has_lost_a_race(&error).await => last_refusal = Some(error),
                     result => return result.map_err(FenceError::Store),
                 }
             }
@@ -287,23 +289,27 @@ impl FencedObject {
     async fn try_put(&mut self, envelope: &Envelope) -> Result<UpdateVersion, Error> {
         let payload = [envelope.header(), envelope.content.clone().unwrap_or_default()].into_iter().collect();
         let mode = self.version.clone().map_or(PutMode::Create, PutMode::Update);
-        let version = match self.backend.put(&self.path, payload, mode, &self.attributes).await {
-            // A store that hangs up on a large upload does so for every conflict, and not only for the probe.
-            Err(error) if is_broken_connection(&error) && self.has_other_version().await => {
-                return Err(Error::Precondition { path: self.path.to_string(), source: error.into() });
-            }
-            result => result?,
-        };
+        let version = self.backend.put(&self.path, payload, mode, &self.attributes).await?;
         self.version = Some(version.clone());
         self.generation = envelope.generation();
         self.content.clone_from(&envelope.content);
         Ok(version)
     }
 
-    /// Returns whether the store has another version than the last known one, or `false` if it does not say.
-    async fn has_other_version(&self) -> bool {
-        let known = self.version.as_ref().map(|version| &version.e_tag);
-        self.backend.store.head(&self.path).await.is_ok_and(|stored| Some(&stored.e_tag) != known)
+    /// Returns whether `error` stands for a conflict, given that the store now has the version `e_tag`.
+    ///
+    /// Some stores hang up if the condition of a large put fails, so that the client cannot read the reply.
+    fn is_hidden_conflict(&self, error: &Error, e_tag: Option<&String>) -> bool {
+        is_broken_connection(error) && self.version.as_ref().and_then(|known| known.e_tag.as_ref()) != e_tag
+    }
+
+    /// Returns whether a claim has failed because of another put. Asks the store if the error does not say.
+    async fn has_lost_a_race(&self, error: &Error) -> bool {
+        if !is_broken_connection(error) {
+            return is_conflict(error);
+        }
+        let stored = self.backend.store.head(&self.path).await;
+        stored.is_ok_and(|stored| self.is_hidden_conflict(error, stored.e_tag.as_ref()))
     }
 }
 

@@ -54,11 +54,11 @@ use crate::token::Token;
 ///
 /// | Store | Result |
 /// |---|---|
-/// | SeaweedFS 4.18, MinIO of January 2025, `object_store`'s `InMemory` | Works, and this crate's tests cover it. On that MinIO, a put recreates a deleted object instead of failing with [`NoClaim`](FenceError::NoClaim). |
-/// | Versity Gateway 1.8, Azurite 3.37 | Works, but the tests do not cover it. |
+/// | SeaweedFS 4.18, MinIO of January 2025, `object_store`'s `InMemory` | These work, and this crate's tests cover them. On that MinIO, a put recreates a deleted object instead of failing with [`NoClaim`](FenceError::NoClaim). |
+/// | Versity Gateway 1.8, Azurite 3.37 | These worked in separate trials. The tests do not cover them. |
 /// | Garage 2.2 | Refused, because it [ignores conditions](Self#stores-that-ignore-conditions). |
 /// | The local file system | Returns an error, because it has no conditional updates. |
-/// | SeaweedFS 4.09, the server of moto 5.2 | Accepted, but **not safe**, because its conditional puts are not atomic. moto lost a confirmed put in 7 of 3,000 races. |
+/// | SeaweedFS 4.09, and moto 5.2 in server mode | Accepted, but **not safe**, because their conditional puts are not atomic. moto lost a confirmed put in 7 of 3,000 races. |
 /// | Amazon S3, Google Cloud Storage, Azure | Not tested. They offer conditional puts. |
 ///
 /// The fence cannot detect whether a store checks the condition and writes in one atomic step. To test another store,
@@ -66,8 +66,8 @@ use crate::token::Token;
 /// [`FencedStore`](crate::FencedStore): implement that trait with one object for each resource.
 ///
 /// **Reads must not be cached.** Google Cloud Storage can serve a public object from its cache, and so can a proxy. Later
-/// claims then fail, and a holder that claims twice can lose its own update. Set `Cache-Control: no-store` through
-/// [`attributes`](Self::attributes).
+/// claims then fail. A holder's second claim can also return outdated content, so that the holder overwrites its own update.
+/// Set `Cache-Control: no-store` through [`attributes`](Self::attributes).
 ///
 /// # Stale holders
 ///
@@ -86,7 +86,7 @@ use crate::token::Token;
 ///
 /// | Event | Effect | Remedy |
 /// |---|---|---|
-/// | The object is deleted, overwritten without the fence, or restored from before the claim | A stale holder can claim. The valid holder's put fails with [`NoClaim`](FenceError::NoClaim). | Use [`FencedObject::delete`] and [`FencedObject::put`], which keep the mark. |
+/// | The object is deleted, overwritten without the fence, or restored from before the claim | A stale holder can claim. The valid holder's put fails with [`NoClaim`](FenceError::NoClaim), except after a deletion on [MinIO](Self#which-stores-work). | Use [`FencedObject::delete`] and [`FencedObject::put`], which keep the mark. |
 /// | A lifecycle rule expires the object | The same | Expire objects only when they are older than any holder can be paused. |
 /// | The object is copied to a path of another lock, or its lock gets another name or prefix | Claims fail with [`WrongResource`](FenceError::WrongResource). | Copy only the [content](crate::content_of). After a change of name, stop all holders of the old lock and remove the first line. |
 /// | The first claim fails or is cancelled | An object without content may remain. | None is needed. The next claim uses it. |
@@ -100,8 +100,9 @@ use crate::token::Token;
 /// A working store rejects these puts. If the store accepts one, that claim and all later calls fail with
 /// [`Error::NotSupported`]. Like any put to such a store, the accepted one can overwrite a concurrent write.
 ///
-/// Some stores, such as Versity Gateway, reject a large upload by closing the connection. The fence then tests `If-Match`
-/// with empty puts to the temporary object `<path>.leasehold-claim`.
+/// Some stores, such as Versity Gateway, close the connection if the condition of a large put fails, so the reply is lost.
+/// The fence then tests `If-Match` with empty puts to the temporary object `<path>.leasehold-claim`. Concurrent claims can
+/// leave that object behind, which is harmless.
 ///
 /// # Cost and permissions
 ///
@@ -120,7 +121,7 @@ use crate::token::Token;
 /// | `s3:GetObject`, `s3:PutObject` | Every claim and put. |
 /// | `s3:ListBucket` | Claiming an object that does not exist. Without it, S3 replies 403 instead of 404. |
 /// | `s3:PutObjectTagging` | [`tags`](Self::tags) |
-/// | `s3:GetObject`, `s3:PutObject` and `s3:DeleteObject` on `<path>.leasehold-claim` | Optional on most stores. Without the first two, a busy stale holder can make a claim fail. A store that closes the connection of a rejected upload needs `s3:PutObject`. Without the last, the temporary object stays, which is harmless. |
+/// | `s3:GetObject`, `s3:PutObject` and `s3:DeleteObject` on `<path>.leasehold-claim` | Optional on most stores. Without the first two, a busy stale holder can make a claim fail. Without `s3:PutObject`, the claim of a large object fails on a store that [closes the connection](Self#stores-that-ignore-conditions) of the probe. Without `s3:DeleteObject`, the temporary object stays, which is harmless. |
 ///
 /// # Lost replies
 ///
@@ -130,7 +131,7 @@ use crate::token::Token;
 ///
 /// If a newer holder has claimed in the meantime, the put is reported as stale even if it was applied. In that case the
 /// newer holder has seen its content. If another task with the same token has put in the meantime, the put is applied
-/// again.
+/// again, and replaces that task's content.
 #[doc(alias("S3Fence", "BlobFence"))]
 #[derive(Clone)]
 pub struct ObjectFence {
@@ -166,8 +167,8 @@ impl ObjectFence {
         self
     }
 
-    /// Sets attributes that every claim and put writes. The object keeps its other attributes. A key of the metadata replaces
-    /// a stored key in any letter case.
+    /// Sets attributes that every claim and put writes. The object keeps its other attributes. Metadata keys are compared
+    /// case-insensitively.
     ///
     /// Use this for the storage class, which `object_store` cannot read and a put would otherwise reset, and to
     /// [prevent caching](Self#which-stores-work).
