@@ -23,6 +23,7 @@ mod shifted_replies;
 mod smoke;
 mod spans;
 mod support;
+mod testing_advice;
 mod topology;
 mod upgrade_script;
 mod work;

@@ -9,7 +9,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use leasehold::__failover::{Detector, HeldBy};
 use leasehold::memory::Store;
-use leasehold::{Schedule, Slot};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -129,27 +128,4 @@ async fn calls_that_finish_at_a_shutdown(spawns_tasks: bool) -> u32 {
 async fn join_all_keeps_calls_in_spawned_work_and_a_join_set_does_not() {
     assert_eq!(calls_that_finish_at_a_shutdown(false).await, 20);
     assert_eq!(calls_that_finish_at_a_shutdown(true).await, 5);
-}
-
-/// Checks the advice in "Testing your code".
-#[tokio::test(start_paused = true)]
-async fn last_success_names_the_slot_only_if_the_jobs_assertion_holds() {
-    for (holds, expected) in [(true, Some("2026-01-01T00:30:00Z")), (false, None)] {
-        let lock = Store::new().client().lock("job").unwrap();
-        let scheduler = lock.scheduler(Slot::cron(Schedule::new("30 * * * *", "UTC").unwrap())).unwrap();
-        let job = async |_, _| {
-            assert!(holds);
-            Ok::<_, String>(())
-        };
-        scheduler.run(sleep(SECOND * 3_600), job).await.unwrap();
-        let slot = lock.last_success().await.unwrap().and_then(|success| success.slot_name());
-        assert_eq!(slot.as_deref(), expected);
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_timeout_ends_an_election_whose_work_keeps_panicking() {
-    let election = Store::new().client().election("leader").unwrap();
-    let run = election.run("me", async |held| assert!(!held.is_held()));
-    tokio::time::timeout(SECOND * 10, run).await.unwrap_err();
 }

@@ -169,11 +169,13 @@ impl<C> ClientBuilder<C> {
     /// # Ok(()) }
     /// ```
     ///
-    /// - **Commit your SQL transaction before a nested call.** Otherwise that call can wait forever for a row that you have
-    ///   locked, or time out waiting for a connection from the pool.
+    /// - **The outer work must leave the data alone until its nested calls have ended,** because they do not exclude its own
+    ///   code.
     /// - **Await a nested [`run_spawned`](crate::Lock::run_spawned) to its end.** If a timeout or `try_join!` drops the call,
     ///   its work runs beside the outer work, and their writes can overlap.
     /// - **Concurrent calls of `acquire` inside the work do not exclude each other.** Concurrent calls of `run` do.
+    /// - **Commit your SQL transaction before a nested call.** Otherwise that call can wait forever for a row that you have
+    ///   locked, or time out waiting for a connection from the pool.
     /// - **A guard from `acquire` needs [`guard.run`](crate::Guard::run) or [`guard.scope`](crate::Held::scope).** The client
     ///   cannot tell which code runs under a guard, because one task or thread can serve many callers. `guard.timeout` opens
     ///   no scope.

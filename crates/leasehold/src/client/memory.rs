@@ -88,6 +88,10 @@ impl Store {
     ///
     /// Its requests fail with [`ErrorKind::Unavailable`](crate::ErrorKind::Unavailable) after their timeouts, its holds
     /// become at risk and then expire, and its waiters are skipped. To other clients this looks like a crash.
+    ///
+    /// Its work continues until the hold expires, and may finish before that. To simulate a crash, disconnect the client and then
+    /// drop the work: abort the task that calls `run`, or call [`close_within`](Client::close_within) with [`Duration::ZERO`].
+    /// Only the latter drops the work of `run_spawned`.
     #[must_use = "the call may have had no effect"]
     pub fn disconnect(&self, client: &Client) -> bool {
         self.0.set_connected(client.id(), false)

@@ -55,9 +55,8 @@ impl Held {
     /// options, only [`max_wait`](crate::Lock::max_wait) applies. If the hold is lost, an acquisition in the scope fails
     /// with [`ErrorKind::Lost`](crate::ErrorKind::Lost).
     ///
-    /// The scope covers the current task, and work that it starts with [`run_spawned`](crate::Lock::run_spawned). For
-    /// any other task, move [`guard.reenter()`](crate::Guard::reenter) into it, and open a scope of that guard there. Work
-    /// that has only a `Held` can move a clone instead, but must await the task, because a `Held` does not keep the lock.
+    /// The scope covers the current task, and work that it starts with [`run_spawned`](crate::Lock::run_spawned).
+    /// [`Guard::run`](crate::Guard::run) opens a scope only on a reentrant client.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
@@ -69,18 +68,34 @@ impl Held {
     /// # Ok(()) }
     /// ```
     ///
+    /// # Other tasks
+    ///
+    /// Any other task waits for the lock like another caller, so do not await it under the lock.
+    ///
+    /// **Open a scope in another task only if the holder awaits that task to its end,** without a timeout, and leaves the data
+    /// alone meanwhile. Move [`guard.reenter()`](crate::Guard::reenter) or a clone of the `Held` into the task, and call this
+    /// method there. A `Held` does not keep the lock.
+    ///
     /// # Concurrent calls
     ///
     /// Calls of `run`, `run_spawned` and `once` that are concurrent in the scope, as with `join!`, exclude each other
     /// as they do outside it. They share only what this hold has: in the scope of two permits, two calls for one
     /// permit run at a time. A call inside the work of another call re-enters at once.
     ///
-    /// Such calls can also deadlock as they do outside a scope, for example if they nest two locks in opposite orders.
+    /// **Nested calls do not exclude the outer work's own code,** which must leave the data alone until they have ended.
+    ///
+    /// Concurrent calls can also deadlock as they do outside a scope, for example if they nest two locks in opposite orders.
     /// A call that is no longer polled, as in a buffered stream, still gets its turn and keeps it. Calling `run`
     /// for the same lock while you consume such a stream is therefore a deadlock. The client logs a
     /// warning when another call has waited 10 s for its turn.
     ///
     /// `acquire` always re-enters at once, because the client cannot tell whether two guards are nested or concurrent.
+    ///
+    /// # Requests to stop
+    ///
+    /// If work checks for a [request to stop](Self::stop_requested) and one arrives, later nested calls of that lock still run
+    /// their work. Their `into_result` then fails with [`Stopped`](crate::ErrorKind::Stopped), and a nested `once` counts as
+    /// failed.
     ///
     /// # Cancel safety
     ///

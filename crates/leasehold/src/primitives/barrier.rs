@@ -37,6 +37,10 @@ impl Barrier {
 
     /// Waits until all parties reach the barrier.
     ///
+    /// A waiting party whose process crashes no longer counts, but one whose host vanishes or freezes counts for up to 35 s.
+    /// **Before you start a replacement, end the old process and wait that long.** Otherwise both count, and the barrier opens
+    /// without a slow party, in every later phase as well.
+    ///
     /// # Errors
     ///
     /// See [`Latch::wait`](crate::Latch::wait). The server remembers for a minute that a party has passed. A party that
@@ -46,7 +50,7 @@ impl Barrier {
     ///
     /// # Cancel safety
     ///
-    /// A party that cancels or crashes before the barrier opens no longer counts, and the others keep waiting.
+    /// A party that cancels before the barrier opens no longer counts, and the others keep waiting.
     pub async fn wait(&self) -> Result<(), Error> {
         self.lock.wait_to_pass(None).await.map(drop)
     }
