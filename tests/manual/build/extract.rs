@@ -33,6 +33,10 @@ pub(crate) fn examples(root: &Path, source: &str) -> Result<Vec<Example>> {
         Some("md") => code_blocks(source, fs::read_to_string(&path)?.lines()),
         Some("rs") if source.starts_with("docs/") => {
             let code = fs::read_to_string(&path)?;
+            // A test cannot be spawned. `tests/system` runs such a file instead.
+            if code.contains("#[tokio::test") {
+                return Ok(Vec::new());
+            }
             let is_program = code.contains("fn start()") || code.contains("fn main()");
             Ok(vec![Example { line: 1, code, is_program }])
         }
