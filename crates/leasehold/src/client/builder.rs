@@ -169,8 +169,8 @@ impl<C> ClientBuilder<C> {
     /// # Ok(()) }
     /// ```
     ///
-    /// - **The outer work must leave the data alone until its nested calls have ended,** because they do not exclude its own
-    ///   code.
+    /// - **The outer work must leave the data alone while a nested call is running,** because that call does not exclude the
+    ///   outer work's own code.
     /// - **Await a nested [`run_spawned`](crate::Lock::run_spawned) to its end.** If a timeout or `try_join!` drops the call,
     ///   its work runs beside the outer work, and their writes can overlap.
     /// - **Concurrent calls of `acquire` inside the work do not exclude each other.** Concurrent calls of `run` do.

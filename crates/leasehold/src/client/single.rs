@@ -237,7 +237,7 @@ impl Client {
     /// claims keep their client alive.
     ///
     /// **The fence writes to the client's own database.** For data in another database or on another server, connect a second
-    /// client there, and get the fence from that.
+    /// client there, and use its fence.
     ///
     /// The client's [prefix](ClientBuilder::prefix) is not added to the scope, the marks or the keys. A token names its
     /// lock with the prefix, so include that in `scope`.
@@ -335,8 +335,8 @@ impl Client {
     /// Every primary is scanned in small steps, so the time grows with the number of all keys. A lock that is acquired
     /// or released meanwhile may be missing. A proxy may refuse `SCAN`.
     ///
-    /// Pass a pattern such as `lock:*` if the database also has your own data. Without one, the client examines every hash,
-    /// which takes several seconds for 100,000 of them.
+    /// Pass a pattern such as `lock:*` if the database also has your own data. Without a pattern, the client examines every
+    /// hash, which takes several seconds for 100,000 of them.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

@@ -70,7 +70,7 @@ impl Held {
     ///
     /// # Other tasks
     ///
-    /// Any other task waits for the lock like another caller, so do not await it under the lock.
+    /// A task without a scope waits for the lock like any other caller. Awaiting it under the lock is then a deadlock.
     ///
     /// **Open a scope in another task only if the holder awaits that task to its end,** without a timeout, and leaves the data
     /// alone meanwhile. Move [`guard.reenter()`](crate::Guard::reenter) or a clone of the `Held` into the task, and call this
@@ -82,7 +82,7 @@ impl Held {
     /// as they do outside it. They share only what this hold has: in the scope of two permits, two calls for one
     /// permit run at a time. A call inside the work of another call re-enters at once.
     ///
-    /// **Nested calls do not exclude the outer work's own code,** which must leave the data alone until they have ended.
+    /// **Nested calls do not exclude the outer work's own code,** which must leave the data alone while they run.
     ///
     /// Concurrent calls can also deadlock as they do outside a scope, for example if they nest two locks in opposite orders.
     /// A call that is no longer polled, as in a buffered stream, still gets its turn and keeps it. Calling `run`

@@ -37,9 +37,9 @@ impl Barrier {
 
     /// Waits until all parties reach the barrier.
     ///
-    /// A waiting party whose process crashes no longer counts, but one whose host vanishes or freezes counts for up to 35 s.
+    /// A party whose process crashes stops counting at once, but one that freezes or loses its host counts for up to 35 s.
     /// **Before you start a replacement, end the old process and wait that long.** Otherwise both count, and the barrier opens
-    /// without a slow party, in every later phase as well.
+    /// one party early, in every later phase as well.
     ///
     /// # Errors
     ///
