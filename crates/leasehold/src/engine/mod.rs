@@ -34,7 +34,7 @@ pub(crate) use ops::hand_off::{adopt, hand_off};
 pub(crate) use ops::health::health;
 pub(crate) use ops::inspect::{evict, evict_hold, inspect, inspect_shared, request_stop};
 pub(crate) use ops::listing::{describe, scan, servers};
-pub(crate) use ops::multi::{TriedOwners, start_terms, try_acquire_all};
+pub(crate) use ops::multi::{TriedOwners, start_terms, try_acquire_all, try_acquire_one};
 pub(crate) use ops::nested_permit::HeldSemaphores;
 pub(crate) use ops::release::{release, release_in_background};
 pub(crate) use ops::slot::{admit_slot_check, slot_request, slot_request_while_held, stop_attempt};

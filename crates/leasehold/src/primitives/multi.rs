@@ -181,7 +181,7 @@ impl AllLocks {
         let deadline = Deadline::start(&self.locks[0]);
         // The metrics count one acquisition per lock.
         let timers: Vec<_> = self.locks.iter().map(|lock| AcquireTimer::begin(&lock.spec.class)).collect();
-        let mut tried = TriedOwners::default();
+        let mut tried = TriedOwners::new(&self.locks[0].driver.context);
         let result = match self.try_all(deadline, reentry, &mut tried).await {
             // The waits retry during an outage, and record their own metrics.
             Err(error) if deadline.continues_after_first_try(&error) => {
@@ -214,7 +214,7 @@ impl AllLocks {
         &self,
         deadline: Deadline<'_>,
         reentry: Reentry,
-        tried: &mut TriedOwners,
+        tried: &mut TriedOwners<'_>,
     ) -> Result<AllGuard, Error> {
         let driver = &self.locks[0].driver;
         let mut guards = Vec::with_capacity(self.locks.len());
@@ -247,7 +247,7 @@ impl AllLocks {
         let mut fresh = Vec::with_capacity(specs.len());
         for spec in &specs {
             let spec = Arc::new(spec.provisional());
-            match deadline.reply(Box::pin(engine::try_acquire(&driver.context, &spec, None))).await? {
+            match deadline.reply(Box::pin(engine::try_acquire_one(&driver.context, &spec, tried))).await? {
                 Acquired::Held(record) => {
                     let guard = hold(record);
                     fresh.push(guard.held());

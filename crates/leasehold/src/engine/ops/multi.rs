@@ -14,6 +14,7 @@ use tracing::debug;
 
 use super::acquire::acquisition::{Accepted, Acquired, Acquisition};
 use super::acquire::busy::unreleased_attempt;
+use super::acquire::try_acquire::try_now;
 use super::release::release_in_background;
 use super::retry::may_retry;
 use crate::backend::api::{AcquireAll, AcquireAllReply};
@@ -21,25 +22,49 @@ use crate::base::{Moment, OwnerId};
 use crate::engine::context::Context;
 use crate::engine::state::waitlist::{FullLease, RequestEnd, foreign_data_error};
 use crate::engine::state::{Record, Spec};
-use crate::types::{Error, ErrorKind};
+use crate::types::{Error, ErrorKind, Phase};
 
-/// The owners that [`try_acquire_all`] has used for one call.
+/// The owners of a multi-lock's first try.
 ///
 /// The call may go on to acquire its locks one by one. Those acquisitions do not know these owners, whose releases may not
 /// have arrived yet.
-#[derive(Default)]
-pub(crate) struct TriedOwners(Vec<OwnerId>);
+pub(crate) struct TriedOwners<'a> {
+    context: &'a Context,
+    started: Moment,
+    owners: Vec<OwnerId>,
+}
 
-impl TriedOwners {
+impl<'a> TriedOwners<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self { context, started: context.now(), owners: Vec::new() }
+    }
+
     /// Replaces a `Busy` that names one of these owners with `Unavailable`. Returns any other error unchanged.
     pub(crate) fn replace_own_busy(&self, error: Error) -> Error {
         match error.busy() {
-            Some(busy) if busy.holder_id().is_some_and(|holder| self.0.contains(&holder)) => {
-                Error::from(unreleased_attempt()).with_lock(busy.lock())
+            Some(busy) if busy.holder_id().is_some_and(|holder| self.owners.contains(&holder)) => {
+                let elapsed = self.context.now().since(self.started);
+                let error = Error::from(unreleased_attempt()).with_lock(busy.lock());
+                error.at(Phase::Acquire, self.context.backend.address(), elapsed)
             }
             _ => error,
         }
     }
+}
+
+/// Tries one lock of a set that no single script can acquire.
+pub(crate) async fn try_acquire_one(
+    context: &Context,
+    spec: &Arc<Spec>,
+    tried: &mut TriedOwners<'_>,
+) -> Result<Acquired, Error> {
+    let mut acquisition = Acquisition::new(context, spec)?;
+    acquisition.admission.limit_to_attempts();
+    context.earlier_releases(&spec.keys).await;
+    let result = try_now(&mut acquisition).await;
+    tried.owners.push(acquisition.owner);
+    tried.owners.extend(acquisition.former_owners());
+    result
 }
 
 /// Acquires all locks if all are free, and otherwise reports the first busy one. All get the lease of the first.
@@ -48,7 +73,7 @@ impl TriedOwners {
 pub(crate) async fn try_acquire_all(
     context: &Context,
     specs: &[Arc<Spec>],
-    tried: &mut TriedOwners,
+    tried: &mut TriedOwners<'_>,
 ) -> Result<Acquired<Vec<Arc<Record>>>, Error> {
     // The locks share one request, so the first also stands for all of them in errors that concern no particular lock.
     let Some(first) = specs.first() else { return Ok(Acquired::Held(Vec::new())) };
@@ -76,7 +101,7 @@ pub(crate) async fn try_acquire_all(
         let mut sent = Vec::new();
         for acquisition in &all {
             locks.push((&acquisition.spec.keys, acquisition.owner));
-            tried.0.push(acquisition.owner);
+            tried.owners.push(acquisition.owner);
             sent.push(acquisition.begin_other_request()?);
         }
         let request = AcquireAll { locks, lease: first.lease, holder_info: &first.holder_info };

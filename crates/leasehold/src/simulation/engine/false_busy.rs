@@ -119,15 +119,27 @@ fn multi_lock_is_unavailable_while_its_own_earlier_attempt_blocks_it() {
     });
 }
 
-/// The call then waits for each lock, as a new owner that has made no earlier attempt.
+/// The call then waits for each lock, as a new owner that has made no earlier attempt. In a cluster, its first try has a
+/// request for each lock, and the short lease in a reply makes it change its owner.
 #[test]
 fn waiting_multi_lock_is_not_busy_because_of_its_first_try() {
-    Rig::run(async |rig| {
-        rig.plan("acquire_all", [LoseReply, RESET, RESET]);
-        rig.plan("release", repeat(RESET));
-        let error = rig.client.all(["a", "b"]).unwrap().max_wait(SECOND).acquire().await.unwrap_err();
-        assert_eq!((error.kind(), error.lock()), (ErrorKind::Unavailable, Some("a")), "{error}");
-    });
+    for (layout, request, first) in [
+        (Layout::Standalone, "acquire_all", LoseReply),
+        (Layout::Cluster, "try", LoseReply),
+        (Layout::Cluster, "try", Fault::Reply("held|1|7|10000|0".to_owned())),
+    ] {
+        Rig::run_with(layout, identity, async |rig| {
+            rig.plan(request, [first.clone(), RESET, RESET]);
+            rig.plan("release", repeat(RESET));
+            let error = rig.client.all(["a", "b"]).unwrap().max_wait(SECOND).acquire().await.unwrap_err();
+            assert_eq!(
+                (error.kind(), error.lock()),
+                (ErrorKind::Unavailable, Some("a")),
+                "{layout:?}: {error}"
+            );
+            assert!(error.may_have_changed_server() && error.phase().is_some(), "{error:?}");
+        });
+    }
 }
 
 #[test]

@@ -385,6 +385,12 @@ impl<'a> Acquisition<'a> {
         self.read(|pending| pending.busy().cloned()).ok()?
     }
 
+    /// Returns the owners that [`restart`](Self::restart) has replaced, unless the call has ended.
+    pub(in crate::engine::ops) fn former_owners(&self) -> Vec<OwnerId> {
+        let counts = self.read(|pending| pending.former_owners().to_vec()).unwrap_or_default();
+        counts.into_iter().map(|count| self.context.owner_id(count)).collect()
+    }
+
     /// Returns the error of the latest request, if it failed.
     pub(crate) fn last_error(&self) -> Option<BackendError> {
         self.read(|pending| pending.error().cloned()).ok()?

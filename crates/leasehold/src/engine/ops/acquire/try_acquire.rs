@@ -42,7 +42,7 @@ pub(crate) async fn try_acquire(
 }
 
 /// Sends the request, and repeats it after a temporary failure.
-pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired, Error> {
+pub(in crate::engine::ops) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired, Error> {
     let Acquisition { context, spec, .. } = *acquisition;
     let mut retry = 0;
     loop {

@@ -328,6 +328,10 @@ impl PendingAcquire {
         self.membership = if is_queued { Membership::Queued } else { Membership::Waiter };
     }
 
+    pub(crate) fn former_owners(&self) -> &[u64] {
+        &self.former_owners
+    }
+
     pub(crate) fn busy(&self) -> Option<&Busy> {
         self.sighting.as_ref().map(|sighting| &sighting.busy)
     }
