@@ -56,11 +56,13 @@ async fn a_leader_with_one_false_assertion_fails() {
     test_leader(1).await;
 }
 
-/// The advised ways to drop the work of a disconnected client.
+/// How a job takes its lock. Aborting its task does not drop spawned work, and closing its client does not stop the code under
+/// a guard.
 #[derive(Clone, Copy)]
-enum Crash {
-    AbortTask,
-    CloseClient,
+enum Call {
+    Run,
+    RunSpawned,
+    Acquire,
 }
 
 /// Imports the pages from `done` on. Without recovery, it takes an import that has begun for a complete one.
@@ -75,17 +77,21 @@ async fn import(done: Arc<AtomicU32>, recovers: bool) {
 }
 
 /// The advised test of a crash. One instance crashes after two pages, and then another runs the job.
-async fn test_crash(crash: Crash, recovers: bool) {
+async fn test_crash(call: Call, recovers: bool) {
     let store = Store::new();
     let done = Arc::new(AtomicU32::new(0));
     let start = |client: &Client| {
         let lock = client.lock("import").unwrap();
         let work = import(Arc::clone(&done), recovers);
         tokio::spawn(async move {
-            match crash {
-                Crash::AbortTask => lock.run(|_| work).await,
-                // Aborting the caller does not drop spawned work.
-                Crash::CloseClient => lock.run_spawned(|_| work).await,
+            match call {
+                Call::Run => lock.run(|_| work).await?.into_output(),
+                Call::RunSpawned => lock.run_spawned(|_| work).await?.into_output(),
+                Call::Acquire => {
+                    let _guard = lock.acquire().await?;
+                    work.await;
+                    Ok(())
+                }
             }
         })
     };
@@ -93,30 +99,25 @@ async fn test_crash(crash: Crash, recovers: bool) {
     let task = start(&first);
     sleep(SECOND * 5 / 2).await;
     assert!(store.disconnect(&first));
-    match crash {
-        Crash::AbortTask => task.abort(),
-        Crash::CloseClient => first.close_within(Duration::ZERO).await,
-    }
+    task.abort();
+    first.close_within(Duration::ZERO).await;
     assert_eq!(done.load(SeqCst), 2);
 
-    start(&store.client()).await.unwrap().unwrap().into_output().unwrap();
+    start(&store.client()).await.unwrap().unwrap();
     assert_eq!(done.load(SeqCst), PAGES, "pages are missing");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_job_that_recovers_from_a_crash_passes() {
-    test_crash(Crash::AbortTask, true).await;
-    test_crash(Crash::CloseClient, true).await;
+    for call in [Call::Run, Call::RunSpawned, Call::Acquire] {
+        test_crash(call, true).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]
-#[should_panic(expected = "pages are missing")]
-async fn a_job_without_recovery_fails_if_its_task_is_aborted() {
-    test_crash(Crash::AbortTask, false).await;
-}
-
-#[tokio::test(start_paused = true)]
-#[should_panic(expected = "pages are missing")]
-async fn a_job_without_recovery_fails_if_its_client_is_closed() {
-    test_crash(Crash::CloseClient, false).await;
+async fn a_job_without_recovery_fails() {
+    for call in [Call::Run, Call::RunSpawned, Call::Acquire] {
+        let failure = tokio::spawn(test_crash(call, false)).await.unwrap_err().to_string();
+        assert!(failure.contains("pages are missing"), "{failure}");
+    }
 }

@@ -173,7 +173,8 @@ impl<C> ClientBuilder<C> {
     ///   outer work's own code.
     /// - **Await a nested [`run_spawned`](crate::Lock::run_spawned) to its end.** If a timeout or `try_join!` drops the call,
     ///   its work runs beside the outer work, and their writes can overlap.
-    /// - **Concurrent calls of `acquire` inside the work do not exclude each other.** Concurrent calls of `run` do.
+    /// - **A nested `acquire` re-enters at once,** so do not run it beside another nested call. Concurrent calls of `run` exclude
+    ///   each other.
     /// - **Commit your SQL transaction before a nested call.** Otherwise that call can wait forever for a row that you have
     ///   locked, or time out waiting for a connection from the pool.
     /// - **A guard from `acquire` needs [`guard.run`](crate::Guard::run) or [`guard.scope`](crate::Held::scope).** The client

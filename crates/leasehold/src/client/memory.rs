@@ -90,8 +90,8 @@ impl Store {
     /// become at risk and then expire, and its waiters are skipped. To other clients this looks like a crash.
     ///
     /// Its work continues until the hold expires, and may finish before that. To simulate a crash, disconnect the client and then
-    /// drop the work: abort the task that calls `run`, or call [`close_within`](Client::close_within) with [`Duration::ZERO`].
-    /// Only the latter drops the work of `run_spawned`.
+    /// drop the work: abort its task, and call [`close_within`](Client::close_within) with [`Duration::ZERO`]. Aborting does not drop
+    /// the work of `run_spawned`, and closing does not stop the code under a guard from `acquire`.
     #[must_use = "the call may have had no effect"]
     pub fn disconnect(&self, client: &Client) -> bool {
         self.0.set_connected(client.id(), false)

@@ -74,7 +74,7 @@ impl Held {
     ///
     /// **Open a scope in another task only if the holder awaits that task to its end,** without a timeout, and leaves the data
     /// alone meanwhile. Move [`guard.reenter()`](crate::Guard::reenter) or a clone of the `Held` into the task, and call this
-    /// method there. A `Held` does not keep the lock.
+    /// method there. Unlike a guard, a clone of the `Held` does not keep the lock after the outer work has ended.
     ///
     /// # Concurrent calls
     ///
