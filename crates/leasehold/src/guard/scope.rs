@@ -76,6 +76,9 @@ impl Held {
     /// alone meanwhile. Move [`guard.reenter()`](crate::Guard::reenter) or a clone of the `Held` into the task, and call this
     /// method there. Unlike a guard, a clone of the `Held` does not keep the lock after the outer work has ended.
     ///
+    /// In the work of a nested `run`, clone the `Held` of the innermost call of that lock. With an outer `Held` or a guard, the
+    /// task waits for that call, which is a deadlock.
+    ///
     /// # Concurrent calls
     ///
     /// Calls of `run`, `run_spawned` and `once` that are concurrent in the scope, as with `join!`, exclude each other
