@@ -105,12 +105,14 @@ async fn a_page_of_keys_that_looks_like_a_message_gains_no_key() {
     let server = Server::builder().dedicated().acl(EVERYTHING).start().await;
     let client = client_without_prefix(&server).await;
     let mut admin = server.admin().await;
-    // The order of a page depends on the server's random seed, so the other keys change until `message` is first.
+    // The order of a page depends on the server's random seed, so the other keys change until `message` is first. Within one
+    // bucket, some servers list the newest key first and others the oldest, so the order of the writes changes too.
     for attempt in 0.. {
         admin.call(&["FLUSHALL"]).await;
-        let first = if attempt % 2 == 0 { "message" } else { "smessage" };
-        admin.call(&["MSET", first, "1", &format!("a{attempt}"), "1", &format!("b{attempt}"), "1"]).await;
-        if admin.call(&["SCAN", "0", "COUNT", "500"]).await.array()[1].texts()[0] == first {
+        let mut keys = ["message".to_owned(), format!("a{attempt}"), format!("b{attempt}")];
+        keys.rotate_left(attempt % 2);
+        admin.call(&["MSET", &keys[0], "1", &keys[1], "1", &keys[2], "1"]).await;
+        if admin.call(&["SCAN", "0", "COUNT", "500"]).await.array()[1].texts()[0] == "message" {
             break;
         }
         assert!(attempt < 1_000, "`message` is never first");
