@@ -7,7 +7,6 @@ mod blocking;
 mod cluster;
 mod compat;
 mod fencing;
-mod frozen_api;
 mod hand_over;
 mod layers;
 mod log_crate;
