@@ -16,7 +16,7 @@ pub(crate) fn require_unix() -> Result<(), Error> {
 
 #[cfg(unix)]
 mod unix {
-    use std::os::unix::fs::{DirBuilderExt, FileExt, PermissionsExt};
+    use std::os::unix::fs::{FileExt, PermissionsExt};
     use std::os::unix::process::CommandExt;
     use std::path::Path;
     use std::process::{Child, Command};
@@ -32,8 +32,8 @@ mod unix {
         Ok(kill_process(Pid::from_child(child), if paused { Signal::STOP } else { Signal::CONT })?)
     }
 
-    pub(crate) fn create_private_dir(path: &Path) -> io::Result<()> {
-        fs::DirBuilder::new().mode(0o700).create(path)
+    pub(crate) fn create_private_temp_dir(prefix: &str) -> io::Result<tempfile::TempDir> {
+        tempfile::Builder::new().prefix(prefix).permissions(fs::Permissions::from_mode(0o700)).tempdir()
     }
 
     pub(crate) fn is_executable(path: &Path) -> bool {
@@ -76,7 +76,7 @@ mod other {
         unsupported()
     }
 
-    pub(crate) fn create_private_dir(_: &Path) -> io::Result<()> {
+    pub(crate) fn create_private_temp_dir(_: &str) -> io::Result<tempfile::TempDir> {
         unsupported()
     }
 

@@ -4,8 +4,6 @@ use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::sync::{Mutex, PoisonError};
 
-use crate::random::random_u64;
-
 /// A TCP port that no test process chooses until this value is dropped, even while nothing listens on it. Otherwise the
 /// client of a killed server could reach the server of another test.
 pub(crate) struct ReservedPort {
@@ -17,10 +15,8 @@ pub(crate) struct ReservedPort {
 impl ReservedPort {
     /// Reserves a random free port below the ephemeral range.
     pub(crate) fn any() -> Self {
-        const LOWEST: u16 = 12_000;
-        const COUNT: u64 = 20_000;
         loop {
-            let number = LOWEST + u16::try_from(random_u64() % COUNT).unwrap_or(0);
+            let number = fastrand::u16(12_000..32_000);
             if let Some(lock) = lock_if_free(number) {
                 return Self { number, locks: vec![lock] };
             }

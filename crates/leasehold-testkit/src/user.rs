@@ -1,8 +1,11 @@
 //! Server credentials.
 
-use std::fmt::Write as _;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::random::random_id;
+
+/// Every character except those that RFC 3986 calls unreserved.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// The two users of a test server.
 #[derive(Clone, Debug)]
@@ -30,16 +33,7 @@ impl User {
         if self.name.is_empty() && self.password.is_empty() {
             return String::new();
         }
-        let encode = |part: &str| {
-            part.bytes().fold(String::new(), |mut encoded, byte| {
-                if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-                    encoded.push(char::from(byte));
-                } else {
-                    let _ = write!(encoded, "%{byte:02X}");
-                }
-                encoded
-            })
-        };
+        let encode = |part| utf8_percent_encode(part, RESERVED);
         format!("{}:{}@", encode(&self.name), encode(&self.password))
     }
 }

@@ -75,21 +75,18 @@ pub(super) const INVALID: &[&str] = &[
     "NOTHING K",
 ];
 
-/// The `SplitMix64` generator.
-pub(super) struct Random(u64);
+/// A generator whose seed is `LEASEHOLD_TEST_SEED`.
+pub(super) struct Random(fastrand::Rng);
 
 impl Random {
     pub(super) fn new() -> Self {
         let seed = std::env::var("LEASEHOLD_TEST_SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(1);
         println!("LEASEHOLD_TEST_SEED={seed}");
-        Self(seed)
+        Self(fastrand::Rng::with_seed(seed))
     }
 
     pub(super) fn below(&mut self, limit: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let bits = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        usize::try_from((bits ^ (bits >> 31)) >> 32).unwrap_or(0) % limit
+        self.0.usize(..limit)
     }
 
     pub(super) fn pick<T: Copy>(&mut self, items: &[T]) -> T {
