@@ -40,6 +40,7 @@ mod shutdown;
 mod signals;
 mod slow_server;
 mod stop;
+mod stored_config;
 mod support;
 mod terminal;
 mod url;
