@@ -96,11 +96,8 @@ impl File {
         let mut file: Self = toml::from_str(&text).map_err(|error| {
             let start = error.span().map_or(0, |span| span.start);
             let index = text.bytes().take(start).filter(|byte| *byte == b'\n').count();
-            let invisible = text.lines().nth(index).is_some_and(|line| line.contains('\u{a0}'));
-            let hint =
-                if invisible { " (the line has a no-break space: replace it with a space)" } else { "" };
             let cause = redact::config_error(&error);
-            Failure::new(exit::CONFIG, format!("{}: line {}: {cause}{hint}", path.display(), index + 1))
+            Failure::new(exit::CONFIG, format!("{}: line {}: {cause}", path.display(), index + 1))
         })?;
         let Self { password_file, sentinel_password_file, ca, cert, key, .. } = &mut file;
         for value in [password_file, sentinel_password_file, ca, cert, key] {

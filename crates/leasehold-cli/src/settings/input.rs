@@ -52,10 +52,9 @@ impl FileOption {
 
     /// Decodes a text file and drops its byte order mark.
     pub(super) fn decode(self, path: &Path, bytes: &[u8]) -> Result<String, Failure> {
-        // UTF-16 without a byte order mark is often valid UTF-8, full of NUL bytes.
-        match str::from_utf8(bytes).ok().filter(|text| !text.contains('\0')) {
-            Some(text) => Ok(text.strip_prefix('\u{feff}').unwrap_or(text).to_owned()),
-            None => Err(Failure::new(
+        match str::from_utf8(bytes) {
+            Ok(text) => Ok(text.strip_prefix('\u{feff}').unwrap_or(text).to_owned()),
+            Err(_) => Err(Failure::new(
                 exit::CONFIG,
                 format!("{} {} is not UTF-8 text: save it as UTF-8", self.what, path.display()),
             )),

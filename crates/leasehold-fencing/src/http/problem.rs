@@ -102,9 +102,6 @@ pub(super) fn bad_header(error: &HeaderError) -> Response<String> {
     respond(status, name, title, &error.to_string(), None)
 }
 
-/// Builds the JSON without a serializer. All strings come from this crate, so replacing quotes and
-/// backslashes in `detail` is enough. The sequence is a string because some JSON parsers
-/// round large integers.
 fn respond(
     status: StatusCode,
     name: &str,
@@ -112,13 +109,17 @@ fn respond(
     detail: &str,
     stored: Option<Mark>,
 ) -> Response<String> {
-    let detail = detail.replace(['"', '\\'], "'");
-    let stored = stored.map_or(String::new(), |mark| format!(",\"stored\":\"{}\"", mark.sequence()));
-    let status_number = status.as_u16();
-    let body = format!(
-        "{{\"type\":\"{TYPE_BASE}#{name}\",\"title\":\"{title}\",\"status\":{status_number},\"detail\":\"{detail}\"{stored}}}"
-    );
-    let mut response = Response::new(body);
+    let mut body = serde_json::json!({
+        "type": format!("{TYPE_BASE}#{name}"),
+        "title": title,
+        "status": status.as_u16(),
+        "detail": detail,
+    });
+    if let Some(mark) = stored {
+        // A string, because some JSON parsers round large integers.
+        body["stored"] = mark.sequence().to_string().into();
+    }
+    let mut response = Response::new(body.to_string());
     *response.status_mut() = status;
     let json = http::HeaderValue::from_static("application/problem+json");
     response.headers_mut().insert(CONTENT_TYPE, json);

@@ -21,6 +21,7 @@ pub(crate) mod seed;
 mod subscriber;
 #[cfg(test)]
 pub(crate) mod test_size;
+pub(crate) mod text;
 pub(crate) mod warning_limit;
 
 pub(crate) use background::Background;

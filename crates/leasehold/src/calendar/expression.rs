@@ -2,8 +2,9 @@
 
 use super::field::{Dialect, Field};
 use super::pattern::Pattern;
-use super::text::{bare, quoted};
+use super::text::quoted;
 use super::zone::Zone;
+use crate::base::text::clean;
 use crate::types::error::Error;
 
 const MAX_BYTES: usize = 256;
@@ -32,7 +33,7 @@ pub(super) struct Expression {
 
 impl Expression {
     pub(super) fn parse(input: &str) -> Result<Self, Error> {
-        let input = bare(input);
+        let input = clean(input);
         if input.len() > MAX_BYTES {
             return Err(Error::invalid(format!(
                 "the cron expression is too long: {} bytes, and the limit is {MAX_BYTES}",

@@ -8,8 +8,9 @@ use std::{env, fs, io, iter};
 
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 
-use super::text::{bare, quoted};
+use super::text::quoted;
 use super::zone::{Zone, same_rules};
+use crate::base::text::clean;
 use crate::types::error::Error;
 
 /// Real zone files have a few kilobytes.
@@ -30,7 +31,7 @@ pub(super) fn zone() -> Result<Zone, Error> {
 
 /// Interprets the value of `TZ` as the C library does, except that an unknown zone is an error rather than UTC.
 pub(super) fn from_variable(system: &TimeZoneDatabase, value: &str) -> Result<Zone, Error> {
-    let value = bare(value);
+    let value = clean(value);
     let value = value.strip_prefix(':').unwrap_or(value);
     if value == "/etc/localtime" {
         return from_localtime(system, Path::new(value));

@@ -5,7 +5,8 @@ use std::iter;
 use jiff::Timestamp;
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 
-use super::text::{bare, quoted};
+use super::text::quoted;
+use crate::base::text::clean;
 use crate::types::error::Error;
 
 const MAX_NAME_BYTES: usize = 64;
@@ -54,7 +55,7 @@ pub(super) struct Zone {
 
 impl Zone {
     pub(super) fn named(name: &str) -> Result<Self, Error> {
-        let name = bare(name);
+        let name = clean(name);
         if name.len() > MAX_NAME_BYTES {
             return Err(Error::invalid(format!(
                 "the name of the time zone is too long: {} bytes, and the limit is {MAX_NAME_BYTES}",

@@ -16,11 +16,11 @@ use self::parts::{decode, seed, tcp};
 use self::query::{NO_INSECURE_TLS, Options, is_login, normalize, set};
 use super::endpoint_error::EndpointError::{self, Malformed, MalformedSentinel, Parameter};
 use super::route::{Address, Route};
+use crate::base::text::{QUOTES, clean};
 use crate::types::Topology;
 
 const DEFAULT_PORT: u16 = 6379;
 const SENTINEL_PORT: u16 = 26379;
-const QUOTES: [char; 2] = ['"', '\''];
 
 /// A parsed URL.
 pub(super) struct Parsed {
@@ -121,14 +121,6 @@ fn parse_clean(input: &str) -> Result<Parsed, EndpointError> {
         }
         error => error,
     })
-}
-
-/// Removes what an environment file or an editor leaves around a value: white space, a byte order mark and quotes.
-fn clean(input: &str) -> &str {
-    let is_padding = |c: char| c.is_whitespace() || c == '\u{feff}';
-    let input = input.trim_matches(is_padding);
-    let unquoted = QUOTES.iter().find_map(|quote| input.strip_prefix(*quote)?.strip_suffix(*quote));
-    unquoted.map_or(input, |inner| inner.trim_matches(is_padding))
 }
 
 /// Whether a `/`, `?` or `#` ends the login before its `@`, in a URL that could not be parsed.

@@ -156,37 +156,34 @@ const NOT_X509: &str = "a CERTIFICATE section is not a valid X.509 v3 certificat
 
 /// Removes byte order marks and indentation, and separates files that were joined without a line break. The PEM
 /// parser silently skips a section whose BEGIN marker does not start a line.
-fn normalize(pem: &[u8]) -> Result<Vec<u8>, &'static str> {
-    if pem.starts_with(&[0x30]) && pem.contains(&0x02) && !contains(pem, b"-----") {
-        return Err("it is in binary DER format; convert it to PEM with `openssl`");
-    } else if contains(pem, b"-\0-\0-\0") {
-        return Err("it is UTF-16 text; save it as UTF-8");
-    }
-    let text = String::from_utf8_lossy(pem).replace('\u{feff}', "").replace('\u{a0}', " ");
+fn normalize(pem: &[u8]) -> Vec<u8> {
+    let text = String::from_utf8_lossy(pem).replace('\u{feff}', "");
     let text = text.replace("----------BEGIN", "-----\n-----BEGIN");
-    Ok(text.split(['\r', '\n']).map(str::trim).collect::<Vec<_>>().join("\n").into_bytes())
+    text.split(['\r', '\n']).map(str::trim).collect::<Vec<_>>().join("\n").into_bytes()
 }
 
 fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static str> {
-    let pem = &normalize(pem)?;
+    let pem = &normalize(pem);
     match CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>() {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
         Ok(_) if PrivateKeyDer::from_pem_slice(pem).is_ok() => {
             Err("the PEM holds a private key instead of a certificate")
         }
-        Ok(_) => Err("no certificate found; a line must begin with -----BEGIN CERTIFICATE-----"),
+        Ok(_) => Err(
+            "no certificate found; it must be UTF-8 text, and a line must begin with -----BEGIN CERTIFICATE-----",
+        ),
         Err(error) => Err(syntax_error(&error, pem)),
     }
 }
 
 fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, &'static str> {
-    let pem = &normalize(pem)?;
+    let pem = &normalize(pem);
     PrivateKeyDer::from_pem_slice(pem).map_err(|error| match error {
         _ if contains(pem, b"BEGIN ENCRYPTED") || contains(pem, b"4,ENCRYPTED") => {
             "it is encrypted; decrypt it with `openssl pkey`"
         }
         pem::Error::NoItemsFound => {
-            "no private key found; a line must begin with -----BEGIN PRIVATE KEY-----"
+            "no private key found; it must be UTF-8 text, and a line must begin with -----BEGIN PRIVATE KEY-----"
         }
         error => syntax_error(&error, pem),
     })
