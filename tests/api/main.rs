@@ -7,7 +7,6 @@
 mod all_kinds;
 mod barrier;
 mod cancel;
-mod deprecated;
 mod docs;
 mod election;
 mod health;

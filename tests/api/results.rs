@@ -137,8 +137,7 @@ async fn a_guard_stops_its_work_when_the_lock_is_lost() {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "the released methods must keep working")]
-async fn each_refusal_has_its_reason_and_the_deprecated_forms_agree() {
+async fn each_refusal_has_its_reason() {
     let server = Server::start().await;
     let client = client(&server).await;
     let schema = client.rw_lock("a").unwrap();
@@ -146,22 +145,20 @@ async fn each_refusal_has_its_reason_and_the_deprecated_forms_agree() {
     let reader = schema.read().await.unwrap();
     let other = schema.read().await.unwrap();
     assert_eq!(reader.try_upgrade().await.unwrap(), Err(Refused::OtherReaders));
-    assert!(!reader.upgrade().await.unwrap());
     assert_eq!(other.release().await.unwrap(), leasehold::Outcome::Released);
-    assert!(reader.upgrade().await.unwrap());
+    assert_eq!(reader.try_upgrade().await.unwrap(), Ok(()));
 
-    assert!(retry_if_late(async || latch.wait_within(Duration::ZERO).await).await.unwrap());
-    assert_eq!([latch.close(1).await.unwrap(), latch.close(1).await.unwrap()], [true, false]);
+    assert_eq!(retry_if_late(async || latch.wait_timeout(Duration::ZERO).await).await.unwrap(), Ok(()));
+    assert_eq!(latch.try_close(1).await.unwrap(), Ok(()));
     assert_eq!(latch.try_close(1).await.unwrap(), Err(Refused::AlreadyClosed));
     assert_eq!(
         retry_if_late(async || latch.wait_timeout(Duration::ZERO).await).await.unwrap(),
         Err(Refused::StillClosed)
     );
-    assert!(!retry_if_late(async || latch.wait_within(Duration::ZERO).await).await.unwrap());
 
     let pair = client.barrier("c", 2).unwrap();
     let single = client.barrier("d", 1).unwrap();
-    assert!(single.wait_within(TIMEOUT).await.unwrap());
+    assert_eq!(single.wait_timeout(TIMEOUT).await.unwrap(), Ok(()));
     assert_eq!(
         retry_if_late(async || pair.wait_timeout(Duration::ZERO).await).await.unwrap(),
         Err(Refused::PartiesMissing)

@@ -35,6 +35,7 @@ async fn async_api(client: &Client, slot: &Slot, open: &OpenSlot, seen: &Seen) -
         lock.max_wait(TIME);
         election.no_wait();
         lock.check_slot(slot).await?;
+        open.start(&guard).await?;
         lock.no_wait().acquire().await?;
         lock.force_release(seen).await?;
         client.all(["a"])?.run(async |_| ()).await?;
@@ -47,13 +48,6 @@ async fn async_api(client: &Client, slot: &Slot, open: &OpenSlot, seen: &Seen) -
         barrier.wait_timeout(TIME).await?;
         client.health().await;
         guard.reenter().release().await?;
-    }
-    each_warns! { deprecated:
-        guard.upgrade().await?;
-        latch.close(1).await?;
-        latch.wait_within(TIME).await?;
-        barrier.wait_within(TIME).await?;
-        open.recheck(&guard).await?;
     }
     Ok(())
 }
@@ -78,6 +72,7 @@ fn blocking_api(
         lock.max_wait(TIME);
         election.no_wait();
         lock.check_slot(slot)?;
+        open.start(&guard)?;
         lock.no_wait().acquire()?;
         lock.force_release(seen)?;
         client.all(["a"])?.run(|_| ())?;
@@ -92,13 +87,6 @@ fn blocking_api(
         guard.reenter().release()?;
         lock.run(|_| ())?;
         lock.watch().next_within(TIME);
-    }
-    each_warns! { deprecated:
-        guard.upgrade()?;
-        latch.close(1)?;
-        latch.wait_within(TIME)?;
-        barrier.wait_within(TIME)?;
-        open.recheck(&guard)?;
     }
     Ok(())
 }

@@ -171,7 +171,7 @@ impl Shared {
         self.log.lock().expect("a task panicked")
     }
 
-    /// Calls `once` or `try_once`, and records the result.
+    /// Calls `once` with or without waiting, and records the result.
     async fn call(&self, lock: &Lock, slot: u64, rng: &mut Rng) {
         let op = self.recorder.next_op_id();
         self.recorder.record(&op, Event::acquire(lock.name()));
@@ -197,7 +197,7 @@ impl Shared {
                 let expected = [ErrorKind::Unavailable, ErrorKind::TimedOut, ErrorKind::Lost];
                 return assert!(expected.contains(&error.kind()), "unexpected error: {error}");
             }
-            Ok(Ok(Once::Failed(()) | Once::Busy(_))) | Err(_) => return,
+            Ok(Ok(Once::Failed(()))) | Err(_) => return,
         };
         self.log().reports.push(Report { slot, success, at: Recorder::now(), from_record });
         self.current.fetch_max(slot + 1, Ordering::Relaxed);

@@ -44,7 +44,7 @@ pub(crate) async fn stop(settings: &Settings, stop: &Stop) -> ExitResult {
         StopOutcome::Requested => info!(lock = name, "{name} is held by {holder}; asked it to stop"),
         StopOutcome::Unsupported => {
             let reason = format!(
-                "{name} is held by {holder} with an old version of leasehold, which cannot be asked; signal that process, or use force-release"
+                "{name} is held by {holder}, which cannot be asked; signal that process, or use force-release"
             );
             return Err(refuse(exit::FOREIGN, reason));
         }

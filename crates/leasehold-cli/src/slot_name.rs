@@ -11,7 +11,7 @@ use crate::log::SCHEDULE;
 
 /// Returns the name of the occurrence at `text`. Warns if `text` looks like a time but selects no occurrence.
 ///
-/// A job without a schedule keeps its names, which it may share with older clients.
+/// A job without a schedule keeps its names, which it may share with programs that use the library.
 pub(crate) fn occurrence(text: &str, job: Option<&JobStatus>) -> Option<String> {
     let time = parse(text).filter(|time| *time >= UNIX_EPOCH);
     let name = time.map(|time| humantime::format_rfc3339(time).to_string());

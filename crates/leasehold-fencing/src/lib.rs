@@ -151,9 +151,6 @@ pub use object::{FencedObject, ObjectFence, content_of};
 pub use redis::Transport;
 #[cfg(feature = "redis")]
 pub use redis::{FencedCommand, RedisClaim, RedisFence};
-#[allow(deprecated, reason = "released programs import it")]
-#[doc(hidden)]
-pub use repair::claim_repairing;
 pub use repair::{Reissue, RepairError, claim_or_repair};
 #[cfg(any(feature = "postgres", feature = "mysql", feature = "sqlite"))]
 pub use sql::{Dialect, FencedTx, Isolation, RowClaim, RowFence, RowUpdate, SqlClaim, SqlFence};

@@ -121,23 +121,6 @@ pub async fn claim_or_repair<R: Reissue, C, E>(
     }
 }
 
-/// Like [`claim_or_repair`], for a closure that cannot be cloned.
-///
-/// If `claim` borrows a variable, the compiler cannot prove that the future is `Send`, so it cannot be spawned.
-///
-/// # Errors
-///
-/// See [`RepairError`].
-#[deprecated(since = "0.5.0", note = "use `claim_or_repair`, which also compiles inside `tokio::spawn`")]
-#[doc(hidden)]
-pub async fn claim_repairing<R: Reissue, C, E>(
-    issuer: &R,
-    token: Token,
-    claim: impl AsyncFn(Token) -> Result<C, FenceError<E>>,
-) -> Result<(Token, C), RepairError<E, R::Error>> {
-    claim_or_repair(issuer, token, &claim).await
-}
-
 #[cfg(feature = "tracing")]
 fn log_repair(token: &Token, stored: Mark, round: u32) {
     tracing::error!(

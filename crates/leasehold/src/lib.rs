@@ -139,8 +139,6 @@ pub mod errors {
 /// These types come from the methods of [`Guard`] and [`Held`].
 pub mod holds {
     pub use crate::base::{HoldEnd, HoldState, States};
-    #[doc(hidden)]
-    pub use crate::guard::Attempt;
     pub use crate::guard::Owner;
     pub use crate::types::HandOff;
 }
@@ -163,8 +161,6 @@ pub mod inspection {
 ///
 /// A [`Client`] creates each of them by name, as it does the exclusive [`Lock`].
 pub mod locks {
-    #[doc(hidden)]
-    pub use crate::guard::AllAttempt;
     pub use crate::guard::{AllGuard, AllHeld, Permit};
     pub use crate::primitives::{AllLocks, Barrier, HoldOptions, Latch, NumberedPermits, RwLock, Semaphore};
 }

@@ -80,7 +80,6 @@ async fn a_panic_and_a_lost_lock_each_use_an_attempt() {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "`recheck` is a released method")]
 async fn the_next_attempt_waits_for_the_delay_without_the_lock() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("report").unwrap();
@@ -96,7 +95,6 @@ async fn the_next_attempt_waits_for_the_delay_without_the_lock() {
     }
     let guard = acquire_free(&lock).await;
     assert!(matches!(checked_before.start(&guard).await, Ok(Start::RetryIn(left)) if left > HOUR / 2));
-    assert_eq!(checked_before.recheck(&guard).await.unwrap_err().kind(), ErrorKind::TooSoon);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
     let failed_at = status(&lock).await.last_failure().unwrap().failed_at();
@@ -126,7 +124,6 @@ async fn force_reruns_a_failed_or_closed_slot_under_the_lock() {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "`recheck` is a released method")]
 async fn one_hold_can_make_several_attempts() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("report").unwrap();
@@ -134,7 +131,8 @@ async fn one_hold_can_make_several_attempts() {
     let open = expect_open(&lock, &slot).await;
     let guard = acquire_free(&lock).await;
     for number in [1, 2] {
-        assert!(open.recheck(&guard).await.unwrap().is_none());
+        assert!(matches!(open.start(&guard).await.unwrap(), Start::Attempt(_)));
+        // A repeated start returns the same attempt.
         let Start::Attempt(attempt) = open.start(&guard).await.unwrap() else { panic!("not started") };
         assert_eq!(attempt.number(), number);
         open.record_failure(&attempt, "no mail", Some(-3)).await.unwrap();

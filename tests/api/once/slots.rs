@@ -3,7 +3,7 @@
 use std::future::pending;
 use std::time::Duration;
 
-use leasehold::{ErrorKind, Evicted, Lock, LostReason, Once, Outcome, Seen, Slot};
+use leasehold::{ErrorKind, Evicted, Lock, LostReason, Once, Outcome, Seen, Slot, Start};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::memory::keep_real_time;
 use leasehold_tests::{Limited, acquire_free, client, client_builder, ms};
@@ -78,7 +78,7 @@ async fn waiters_run_the_work_until_the_first_success() {
 }
 
 #[tokio::test]
-async fn try_once_skips_a_busy_lock_and_leaves_the_slot_open() {
+async fn once_without_waiting_skips_a_busy_lock_and_leaves_the_slot_open() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("report").unwrap();
     let slot = named("monday");
@@ -116,7 +116,6 @@ async fn an_error_a_panic_or_a_cancellation_leaves_the_slot_open() {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "`recheck` is a released method")]
 async fn a_lost_lock_leaves_the_slot_open_and_keeps_the_output() {
     // A paused clock does not advance while the thread is blocked.
     keep_real_time();
@@ -134,7 +133,7 @@ async fn a_lost_lock_leaves_the_slot_open_and_keeps_the_output() {
     assert_eq!(open.record_success(&guard).await.unwrap_err().kind(), ErrorKind::Lost);
     let guard = lock.acquire().await.unwrap();
     evict(&lock).await;
-    assert_eq!(open.recheck(&guard).await.unwrap_err().kind(), ErrorKind::Lost);
+    assert_eq!(open.start(&guard).await.unwrap_err().kind(), ErrorKind::Lost);
 
     // The lease ends during the last poll of the work.
     let short = lock.clone().fixed(ms(500)).unwrap();
@@ -160,7 +159,6 @@ async fn a_lost_lock_leaves_the_slot_open_and_keeps_the_output() {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "`recheck` is a released method")]
 async fn the_first_record_of_a_slot_stays() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("report").unwrap();
@@ -169,7 +167,8 @@ async fn the_first_record_of_a_slot_stays() {
     close(&lock, &named("tuesday")).await;
 
     let guard = acquire_free(&lock).await;
-    assert_eq!(monday.recheck(&guard).await.unwrap().unwrap().token(), first.token());
+    let Start::AlreadyDone(found) = monday.start(&guard).await.unwrap() else { panic!("the slot is open") };
+    assert_eq!(found.token(), first.token());
     let second = monday.record_success(&guard).await.unwrap();
     assert_eq!((second.token(), second.finished_at()), (first.token(), first.finished_at()));
     assert_eq!(lock.last_success().await.unwrap().unwrap().slot_name().unwrap(), "tuesday");

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Client, ErrorKind, Slot};
+use leasehold::{Client, ErrorKind, Slot, Start};
 use leasehold_testkit::{Server, keys, stats};
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
 use leasehold_tests::{acquire_free, client, redis_only};
@@ -88,7 +88,6 @@ async fn a_foreign_value_is_reported_before_the_work_runs_and_is_kept() {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "`recheck` is a released method")]
 async fn a_full_server_still_records_a_success() {
     redis_only!("configures the server");
     let server = Server::dedicated().await;
@@ -97,13 +96,13 @@ async fn a_full_server_still_records_a_success() {
     let open = expect_open(&lock, &named("x")).await;
     let guard = acquire_free(&lock).await;
     assert_eq!(admin.call(&["CONFIG", "SET", "maxmemory", "1"]).await.error(), None);
-    assert!(open.recheck(&guard).await.unwrap().is_none());
+    assert!(matches!(open.start(&guard).await.unwrap(), Start::Attempt(_)));
     open.record_success(&guard).await.unwrap();
     assert!(!is_open(&lock, &named("x")).await);
 }
 
 #[tokio::test]
-async fn a_run_by_an_old_client_with_other_zone_rules_closes_the_nearest_occurrence() {
+async fn a_run_stored_without_its_offsets_closes_the_nearest_occurrence() {
     redis_only!("edits the job's record");
     let server = Server::start().await;
     let lock = client(&server).await.lock("report").unwrap();
@@ -112,7 +111,7 @@ async fn a_run_by_an_old_client_with_other_zone_rules_closes_the_nearest_occurre
     let nightly = cron("0 2 * * *", "Europe/London");
     close(&lock, &nightly.clone().at(time("2020-01-01T02:00:00Z"))).await;
 
-    // A client of 0.3.0 runs the next night an hour early. It replaces `next_run`, but not `offsets`.
+    // The next night has run an hour early, and the stored `offsets` no longer belong to `next_run`.
     close(&lock, &named("2020-01-02T01:00:00Z")).await;
     let stored = admin.call(&["HGET", &key, "next_run"]).await;
     let mut words: Vec<_> = stored.text().split(' ').map(str::to_owned).collect();

@@ -252,10 +252,9 @@ fn every_async_method_has_a_blocking_counterpart() {
 }
 
 #[test]
-#[expect(deprecated, reason = "`recheck` is a released method")]
 fn work_runs_until_it_succeeds_in_a_slot() {
     use leasehold::blocking::SlotState;
-    use leasehold::{Once, Slot};
+    use leasehold::{Once, Slot, Start};
 
     let (_server, one, two) = two_clients();
     let lock = one.lock("a").unwrap();
@@ -275,7 +274,8 @@ fn work_runs_until_it_succeeds_in_a_slot() {
     let late = rival.once(&slot, |_| Err::<(), _>("the work ran again")).unwrap();
     assert!(matches!(&late, Once::AlreadyDone(success) if success.token() == token), "{late:?}");
     assert_eq!(rival.last_success().unwrap().unwrap().token(), token);
-    assert_eq!(open.recheck(&rival.acquire().unwrap()).unwrap().unwrap().token(), token);
+    let start = open.start(&rival.acquire().unwrap()).unwrap();
+    assert!(matches!(&start, Start::AlreadyDone(success) if success.token() == token), "{start:?}");
 }
 
 #[test]

@@ -55,7 +55,6 @@ async fn an_acknowledged_success_survives_the_crash_of_the_primary() {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "`recheck` is a released method")]
 async fn a_replica_does_not_answer_the_check_under_the_lock() {
     let Some(servers) = Replicated::start(1).await else { return };
     let primary = servers.primary();
@@ -71,5 +70,5 @@ async fn a_replica_does_not_answer_the_check_under_the_lock() {
     replica.pause().await;
     let demoted = primary.admin().await.call(&["REPLICAOF", "127.0.0.1", &replica.port().to_string()]).await;
     assert_eq!(demoted.error(), None);
-    assert_eq!(finish("the check", open.recheck(&guard)).await.unwrap_err().kind(), ErrorKind::Lost);
+    assert_eq!(finish("the check", open.start(&guard)).await.unwrap_err().kind(), ErrorKind::Lost);
 }

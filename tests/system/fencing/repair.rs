@@ -55,22 +55,6 @@ async fn valid_hold_gets_a_new_token() {
     assert!(acquire_free(&lock).await.token() > repaired, "the next holder needs no repair");
 }
 
-/// Released programs can spawn the deprecated function if the closure owns its variables.
-#[tokio::test]
-async fn claim_repairing_can_be_spawned_with_a_closure_that_cannot_be_cloned() {
-    let server = Server::start().await;
-    let guard = acquire_free(&client(&server).await.lock("stock").unwrap()).await;
-    let stock = Memory::new();
-    let ahead = advance_mark(&stock, &guard);
-    let stock = std::sync::Mutex::new(stock);
-    let repair = tokio::spawn(async move {
-        let claim = async move |token| stock.lock().unwrap().claim(&token);
-        #[expect(deprecated)]
-        leasehold_fencing::claim_repairing(&guard, guard.token(), claim).await.unwrap().0
-    });
-    assert!(repair.await.unwrap() > ahead);
-}
-
 /// The second task still has the old token and finds the first task's mark. It must reuse that token
 /// instead of replacing it.
 #[tokio::test]

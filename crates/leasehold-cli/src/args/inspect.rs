@@ -171,8 +171,7 @@ pub(crate) struct Top {
 /// to the time that the job needs to finish plus a third of the lease.
 ///
 /// Exits with 1 if the lock is free, or if its holder is not the one that you selected. Exits with 73 if the holder
-/// cannot be asked, because it uses another library or an old version of leasehold. Exits with 75 if the holder still
-/// has the lock after --wait.
+/// cannot be asked, because it uses another library. Exits with 75 if the holder still has the lock after --wait.
 #[derive(clap::Args)]
 #[command(before_help = examples(&[
     (

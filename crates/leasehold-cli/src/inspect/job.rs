@@ -9,7 +9,7 @@ use super::holder::describe;
 use super::success::Success;
 use crate::text::{format_duration, timestamp};
 
-/// The JSON output for a job. Fields may be added but never removed.
+/// The JSON output for a job.
 #[derive(Serialize)]
 #[allow(clippy::struct_excessive_bools, reason = "the states are independent")]
 pub(super) struct Job<'a> {

@@ -10,7 +10,7 @@ use crate::text::{escape, print_line};
 /// Returns the value of a gauge for a job, if it has one. The arguments are its record and `--overdue-after`.
 type Value = fn(Option<&JobStatus>, Duration) -> Option<f64>;
 
-/// Each gauge's name after `leasehold_job_`, its help and its value. Gauges may be added but never removed.
+/// Each gauge's name after `leasehold_job_`, its help and its value.
 const GAUGES: [(&str, &str, Value); 14] = [
     ("recorded", "Whether the server has a record of the job.", |job, _| Some(job.is_some().into())),
     ("running", "Whether an attempt is running.", |job, _| Some(job?.running().is_some().into())),

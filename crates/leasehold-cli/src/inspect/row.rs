@@ -50,8 +50,7 @@ pub(crate) enum Mode {
     Write,
 }
 
-/// The JSON output for one lock. Fields may be added but never removed. A field that is unknown or does not
-/// apply is null.
+/// The JSON output for one lock. A field that is unknown or does not apply is null.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub(crate) struct Row {
     pub(crate) name: String,

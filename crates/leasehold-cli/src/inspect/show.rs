@@ -32,7 +32,7 @@ struct Details<'a> {
     job: Option<Job<'a>>,
 }
 
-/// The JSON output for one waiter. Fields may be added but never removed.
+/// The JSON output for one waiter.
 #[derive(Serialize)]
 struct Waiter<'a> {
     owner: &'a str,

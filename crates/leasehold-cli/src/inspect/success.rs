@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::holder::{describe, millis};
 use crate::text::{format_duration, timestamp};
 
-/// The JSON output for a success. Fields may be added but never removed.
+/// The JSON output for a success.
 #[derive(Debug, Serialize)]
 pub(crate) struct Success {
     /// The name of the slot, or `None` for a period.

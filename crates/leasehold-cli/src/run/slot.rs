@@ -199,7 +199,7 @@ fn warn_of_late_start(name: &str, success: &Success, waited: Duration) {
 /// Checks the slot or, if `--slot` is the time of an occurrence, that occurrence.
 async fn check(lock: &Lock, run: &Run, slot: &Slot) -> Result<SlotState, leasehold::Error> {
     let mut state = lock.check_slot(slot).await?;
-    // Older clients take every name literally, so a slot that they have closed or are running keeps its name.
+    // The library takes every name literally, so a slot that it has closed or is running keeps its name.
     let (Some(text), SlotState::Open(_)) = (&run.slot.named, &state) else { return Ok(state) };
     let job = lock.job_status().await?;
     let running = job.as_ref().and_then(JobStatus::running);

@@ -13,7 +13,7 @@ use crate::exit;
 use crate::inspect::Success;
 use crate::text::{describe_stop, json};
 
-/// The JSON output of `--summary-fd`. Fields may be added but never removed.
+/// The JSON output of `--summary-fd`.
 #[derive(Debug, Default, Serialize)]
 #[allow(clippy::struct_excessive_bools, reason = "the fields are independent")]
 pub(super) struct Summary {

@@ -94,11 +94,11 @@ async fn a_nested_success_does_not_hide_the_failures_and_crashes_of_its_job() {
 }
 
 #[tokio::test]
-async fn finds_every_name_of_its_prefix_and_the_jobs_of_older_clients() {
+async fn finds_every_name_of_its_prefix_and_jobs_with_only_a_last_success() {
     let server = inspectable().dedicated().start().await;
     succeed(&server, &NAMES).await;
     let mut admin = server.admin().await;
-    // A client of 0.2.0 writes only the last success.
+    // A stored job may have only its last success.
     assert_eq!(admin.call(&["DEL", &format!("{{{}a}}:fence:job", server.prefix())]).await.int(), 1);
     admin.call(&["SET", "not:fence:job", "x"]).await;
     let listed = jobs(&server, &["--json"]).await;

@@ -15,7 +15,7 @@ async fn a_time_in_slot_selects_its_occurrence_or_is_told_why_not() {
     assert_eq!(calendar.run_at(NIGHT, &["--slot", unscheduled]).await, format!("{unscheduled} 1"));
     calendar.run_at(NIGHT, &BERLIN).await;
     let run = async |name| calendar.run(&["--slot", name], "printf %s \"$LOCK_SLOT\"").await;
-    // Release 0.3.0 takes every name literally, as the library does.
+    // The library takes every name literally.
     let lock = client(&calendar.server).await.lock("report").unwrap();
     let literal = "2027-05-16T02:00+02:00";
     let _ = lock.once(&Slot::named(literal).unwrap(), async |_| Ok::<_, ()>(())).await.unwrap();

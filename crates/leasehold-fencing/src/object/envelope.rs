@@ -20,7 +20,7 @@ pub(super) const MAX_NAME_BYTES: usize = 1024;
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Envelope {
     pub(super) token: Token,
-    /// `<claim ID>-<handle ID>-<attempt>-<generation>`. Version 0.1.0 omits the generation.
+    /// `<claim ID>-<handle ID>-<attempt>-<generation>`. A stored ID may lack the generation.
     pub(super) put_id: String,
     /// `None` if the object was created by a claim and never written, or its content was deleted.
     pub(super) content: Option<Bytes>,

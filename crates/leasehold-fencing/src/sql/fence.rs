@@ -89,9 +89,6 @@ const MAX_NAME_BYTES: usize = 1024;
 /// open, so the second waits for the claim and the claim for the first. A `sequential` fence has no such limit, and
 /// MySQL applies `innodb_lock_wait_timeout`.
 ///
-/// Services on older releases of this crate and upgraded ones fence each other, but this ordering applies only between
-/// upgraded services.
-///
 /// # A frozen holder
 ///
 /// A claim that has to wait does so in attempts, and returns its connection to the pool after each. The claims that a

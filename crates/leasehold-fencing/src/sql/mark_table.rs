@@ -9,8 +9,8 @@ use crate::migration;
 /// plain tokens and are never pruned.
 pub(super) const MIN_CLOCK_SEQUENCE: i64 = 1_000_000_000_000_000;
 
-/// The name of the only floor that releases 0.2 to 0.4 know. No token has an empty resource.
-pub(super) const LEGACY_FLOOR: &str = "";
+/// The name of the floor that every prune raises. No token has an empty resource.
+pub(super) const HIGHEST_FLOOR: &str = "";
 
 /// The name of the floor of the whole table, and the start of the names of all other floors.
 pub(super) const TABLE_FLOOR: &str = "#floor:";
@@ -27,11 +27,9 @@ pub(super) const FLOORS_END: &str = "#floor;";
 /// |---|---|---|
 /// | `#floor:orders:` | `prune` in the scope `orders` | Names that start with `orders:` |
 /// | `#floor:` | A prune of the whole table | All names |
-/// | The empty name | Any prune | All names, in earlier releases or if there is no `#floor:` |
+/// | The empty name | Any prune | All names, if there is no `#floor:` |
 ///
-/// The `prune` of an earlier release deletes marks of every scope, and raises only the last row. It also takes
-/// `#floor:` for a mark. It therefore deletes that row, so that the last one applies again, unless `#floor:` is already
-/// above all marks that it deletes.
+/// A stored table may have the last row as its only floor. That row is also the lock that orders concurrent prunes.
 #[derive(Debug, Clone, Default)]
 pub struct MarkTable {
     /// The quoted schema and a dot, or nothing for the default schema.
@@ -66,7 +64,7 @@ impl MarkTable {
         // PostgreSQL may evaluate `substr` for a shorter name than a floor's, and rejects a negative length.
         format!(
             "SELECT seq, holder FROM (
-                 SELECT seq, holder FROM {self} WHERE resource = '{LEGACY_FLOOR}'
+                 SELECT seq, holder FROM {self} WHERE resource = '{HIGHEST_FLOOR}'
                      AND NOT EXISTS (SELECT 1 FROM {self} WHERE resource = '{TABLE_FLOOR}')
                  UNION ALL
                  SELECT seq, holder FROM {self} WHERE resource >= '{TABLE_FLOOR}' AND resource < '{FLOORS_END}'
@@ -82,7 +80,7 @@ impl MarkTable {
     #[cfg(feature = "postgres")]
     pub(super) fn highest_floor_above(&self, sequence: &str) -> String {
         format!(
-            "SELECT 1 FROM {self} WHERE resource = '{LEGACY_FLOOR}' AND seq > {sequence} \
+            "SELECT 1 FROM {self} WHERE resource = '{HIGHEST_FLOOR}' AND seq > {sequence} \
              AND {sequence} >= {MIN_CLOCK_SEQUENCE}"
         )
     }

@@ -11,7 +11,7 @@ use super::dialect::Dialect;
 use super::fence::SqlFence;
 use super::finish_on_drop::FinishOnDrop;
 use super::isolation::Isolation;
-use super::mark_table::{FLOORS_END, LEGACY_FLOOR, MIN_CLOCK_SEQUENCE, MarkTable, TABLE_FLOOR};
+use super::mark_table::{FLOORS_END, HIGHEST_FLOOR, MIN_CLOCK_SEQUENCE, MarkTable, TABLE_FLOOR};
 use super::statement::Statement;
 
 /// The number of marks deleted in one transaction.
@@ -36,8 +36,6 @@ impl<DB: Dialect> SqlFence<DB> {
     /// `age` must also exceed the longest hold plus the longest wait for a mark, which in MySQL is
     /// `innodb_lock_wait_timeout` for each token. Otherwise a waiting claim can miss a newer mark that is written and
     /// pruned meanwhile, and accept a stale token.
-    ///
-    /// If some services run an older release of this crate, read the upgrade steps in the changelog before you prune.
     ///
     /// It works in transactions of 500 marks, and needs MySQL 8.0 or MariaDB 10.6 on those databases.
     ///
@@ -205,10 +203,10 @@ impl Batch {
         floor: i64,
     ) -> Result<(), Error> {
         let table = &self.table;
-        // This creates or locks the legacy floor, so no other prune changes a floor after the next query.
-        self.raise_floor::<DB>(connection, LEGACY_FLOOR, MIN_CLOCK_SEQUENCE).await?;
+        // This creates or locks the highest floor, so no other prune changes a floor after the next query.
+        self.raise_floor::<DB>(connection, HIGHEST_FLOOR, MIN_CLOCK_SEQUENCE).await?;
         let read = format!(
-            "SELECT resource, seq FROM {table} WHERE resource IN ('{LEGACY_FLOOR}', '{TABLE_FLOOR}') \
+            "SELECT resource, seq FROM {table} WHERE resource IN ('{HIGHEST_FLOOR}', '{TABLE_FLOOR}') \
              ORDER BY resource DESC"
         );
         let rows = Statement::<DB>::uncached(read).fetch(connection).await?;
@@ -217,14 +215,14 @@ impl Batch {
 
         if !self.prefix.is_empty() {
             if !has_table_floor {
-                // From now on the legacy floor is too high for other scopes, so save its value for them.
+                // From now on the highest floor is too high for other scopes, so save its value for them.
                 self.raise_floor::<DB>(connection, TABLE_FLOOR, table_floor).await?;
             }
             self.raise_floor::<DB>(connection, &format!("{TABLE_FLOOR}{}", self.prefix), floor).await?;
         } else if has_table_floor {
             self.raise_floor::<DB>(connection, TABLE_FLOOR, floor).await?;
         }
-        self.raise_floor::<DB>(connection, LEGACY_FLOOR, floor).await
+        self.raise_floor::<DB>(connection, HIGHEST_FLOOR, floor).await
     }
 
     async fn raise_floor<DB: Dialect>(

@@ -43,7 +43,7 @@ pub(crate) fn is_side_key(key: &[u8]) -> bool {
             .is_some_and(|(counter, part)| is_job_part(part) && name_of_counter(counter).is_some())
 }
 
-/// The parts that follow a counter's key in the keys that identify a job. Clients of 0.2.0 write only the second.
+/// The parts that follow a counter's key in the keys that identify a job. A stored job may have only the second.
 pub(crate) const JOB_PARTS: [&str; 2] = ["job", "last-success"];
 
 /// Whether `part` follows a counter's key in the key of a job's or a slot's record.

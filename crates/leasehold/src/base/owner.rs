@@ -14,18 +14,12 @@ pub(crate) struct OwnerId {
 
 /// Returns the ID of a new client, given 16 random bytes.
 ///
-/// The UUID has version 8, which tells other clients that this one accepts requests to stop. Releases up to 0.2.0 use
-/// version 4. Every hold contains the UUID, whichever client's script has written it.
+/// The UUID must have version 8, because other clients may refuse to send a request to stop to any other holder.
 pub(crate) fn client_id(random: [u8; 16]) -> Uuid {
     uuid::Builder::from_custom_bytes(random).into_uuid()
 }
 
 impl OwnerId {
-    /// Returns `true` if this owner's client accepts requests to stop.
-    pub(crate) fn accepts_stop_requests(self) -> bool {
-        self.client.get_version() == Some(uuid::Version::Custom)
-    }
-
     /// Returns the 16 bytes that identify this owner in a token: the client's UUID, with the counter added to its
     /// low half (wrapping). A store can keep them without a text column.
     pub(crate) fn holder(self) -> [u8; 16] {

@@ -12,9 +12,9 @@ use crate::guard::scope::Scope;
 use crate::guard::work::Executing;
 use crate::{Error, HandOff, HoldEnd, HoldState, LostReason, Owner, Refused, Token};
 
-/// Defines a blocking guard and the result of an attempt to acquire it, given the names of the async types.
+/// Defines a blocking guard, given the names of the async types.
 macro_rules! guard {
-    ($(#[$doc:meta])* $guard:ident, $held:ident, $attempt:ident, $name:ident, |$inner:ident| $driver:expr) => {
+    ($(#[$doc:meta])* $guard:ident, $held:ident, $name:ident, |$inner:ident| $driver:expr) => {
         $(#[$doc])*
         #[must_use = "a guard that is dropped releases its lock at once"]
         pub struct $guard(crate::$guard, $held, #[expect(dead_code, reason = "only dropped")] AwaitRelease);
@@ -99,20 +99,6 @@ macro_rules! guard {
         impl std::fmt::Debug for $guard {
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 self.0.fmt(f)
-            }
-        }
-
-        crate::guard::attempt::attempt! {
-            /// The result of the deprecated methods that `max_wait` replaces.
-            $attempt($guard)
-        }
-
-        impl From<crate::$attempt> for $attempt {
-            fn from(attempt: crate::$attempt) -> Self {
-                match attempt {
-                    crate::$attempt::Acquired(guard) => Self::Acquired(guard.into()),
-                    crate::$attempt::Busy(busy) => Self::Busy(busy),
-                }
             }
         }
     };
@@ -257,7 +243,7 @@ guard! {
     ///
     /// Dropping it releases the lock and waits for the server's reply, for at most 2 s. Prefer
     /// [`release`](Self::release), which reports whether the lock was held to the end.
-    Guard, Held, Attempt, lock, |guard| guard.driver
+    Guard, Held, lock, |guard| guard.driver
 }
 
 impl_holding!(Held: Held, Guard);
@@ -274,9 +260,5 @@ impl Guard {
         wait fn downgrade() -> ();
         /// Turns the only reader into the writer. The inner result is an error if there are other readers.
         wait fn try_upgrade() -> Result<(), Refused>;
-        /// Turns the only reader into the writer. Returns `false` if there are other readers.
-        #[deprecated(since = "0.3.0", note = "use `try_upgrade`, whose refusal cannot be ignored by mistake")]
-        #[doc(hidden)]
-        wait fn upgrade() -> bool;
     }
 }

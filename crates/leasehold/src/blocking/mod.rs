@@ -84,7 +84,6 @@ macro_rules! forward {
         $(#[$meta])*
         #[doc = concat!("\n# Errors\n\nSee ", $link, ".")]
         pub fn $name(&self, $($arg: $type),*) -> Result<$out, crate::Error> {
-            #[allow(deprecated, reason = "a deprecated method forwards to its deprecated counterpart")]
             crate::blocking::call::block_on(self.0.$name($($arg),*)).map(Into::into)
         }
     };
@@ -94,7 +93,6 @@ mod primitives;
 
 mod call;
 mod client;
-mod deprecated;
 mod election;
 mod guard;
 mod listing;
@@ -107,12 +105,8 @@ mod watch;
 
 pub use client::{AnyClient, Client, QuorumClient};
 pub use election::{Election, Leadership};
-#[doc(hidden)]
-pub use guard::Attempt;
 pub use guard::{Guard, Held, States};
 pub use listing::{FoundKey, Listing, Scan};
-#[doc(hidden)]
-pub use multi::AllAttempt;
 pub use multi::{AllGuard, AllHeld, AllLocks};
 pub use numbered::{NumberedPermits, Permit};
 pub use once::{OpenSlot, SlotState};

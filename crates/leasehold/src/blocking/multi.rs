@@ -120,7 +120,7 @@ impl AllHeld {
 guard! {
     /// Several held locks. Dropping it releases them as a [`Guard`](super::Guard) does. See
     /// [`AllGuard`](crate::AllGuard).
-    AllGuard, AllHeld, AllAttempt, name_for_error, |all| all.0[0].driver
+    AllGuard, AllHeld, name_for_error, |all| all.0[0].driver
 }
 
 impl AllGuard {

@@ -113,18 +113,6 @@ impl OpenSlot {
         block_on(self.0.start(held.as_async()))
     }
 
-    /// Like [`start`](Self::start), but returns only the success that has closed it meanwhile, if any.
-    ///
-    /// # Errors
-    ///
-    /// See [`OpenSlot::start`](crate::OpenSlot::start).
-    #[deprecated(since = "0.3.0", note = "use `start`, whose result cannot be ignored by mistake")]
-    #[doc(hidden)]
-    pub fn recheck(&self, held: &Held) -> Result<Option<Success>, Error> {
-        #[expect(deprecated, reason = "forwards to the async method")]
-        block_on(self.0.recheck(held.as_async()))
-    }
-
     /// Closes the slot, and returns its record.
     ///
     /// # Errors

@@ -228,10 +228,6 @@ impl Latch {
         checked fn opens_after(life: Duration);
         /// Closes the latch with `count`. The inner result is an error if it is closed already.
         wait fn try_close(count: u32) -> Result<(), Refused>;
-        /// Closes the latch with `count`. Returns `false` if it is closed already.
-        #[deprecated(since = "0.3.0", note = "use `try_close`, whose refusal cannot be ignored by mistake")]
-        #[doc(hidden)]
-        wait fn close(count: u32) -> bool;
         /// Counts down by one, and returns the remaining count.
         wait fn count_down() -> u64;
         /// Counts down by `count`, and returns the remaining count.
@@ -242,10 +238,6 @@ impl Latch {
         wait fn wait() -> ();
         /// Waits for at most `within`. The inner result is an error if the latch has not opened by then.
         wait fn wait_timeout(within: Duration) -> Result<(), Refused>;
-        /// Waits for at most `within`, and returns whether the latch is open.
-        #[deprecated(since = "0.3.0", note = "use `wait_timeout`, whose timeout cannot be ignored by mistake")]
-        #[doc(hidden)]
-        wait fn wait_within(within: Duration) -> bool;
     }
 }
 
@@ -261,9 +253,5 @@ impl Barrier {
         wait fn wait() -> ();
         /// Waits for at most `within`. The inner result is an error if the barrier has not opened by then.
         wait fn wait_timeout(within: Duration) -> Result<(), Refused>;
-        /// Waits for at most `within`, and returns whether all parties have reached the barrier.
-        #[deprecated(since = "0.3.0", note = "use `wait_timeout`, whose timeout cannot be ignored by mistake")]
-        #[doc(hidden)]
-        wait fn wait_within(within: Duration) -> bool;
     }
 }

@@ -134,6 +134,10 @@ impl Held {
     /// Nested calls share the token of their hold, so one that is dropped cancels nothing while the enclosing work continues.
     ///
     /// No other release cancels it. To wait for any end of the hold, use [`ended`](Self::ended).
+    ///
+    /// Do not wrap [`Guard::run`](crate::Guard::run) in [`run_until_cancelled`](CancellationToken::run_until_cancelled).
+    /// `run` already stops at a loss, and the wrapper discards finished work if a timeout has dropped a nested `run` of the
+    /// same lock.
     #[must_use]
     pub fn cancellation_token(&self) -> CancellationToken {
         let _ = self.state();

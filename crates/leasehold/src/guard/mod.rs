@@ -1,6 +1,5 @@
 //! Guards: the values that represent a held lock.
 
-pub(crate) mod attempt;
 pub(crate) mod fencing;
 pub(crate) mod held;
 pub(crate) mod leadership;
@@ -15,7 +14,6 @@ pub(crate) mod work;
 mod run;
 pub(crate) mod scope;
 
-pub use attempt::{AllAttempt, Attempt};
 pub use held::Held;
 pub use leadership::Leadership;
 pub use multi::{AllGuard, AllHeld};

@@ -356,14 +356,6 @@ impl Guard {
         engine::hand_off(&self.held.driver.context, &self.held.record)
     }
 
-    /// Like [`try_upgrade`](Self::try_upgrade), but returns `false` if there are other readers.
-    #[doc = behaves_like!("Guard::downgrade")]
-    #[deprecated(since = "0.3.0", note = "use `try_upgrade`, whose refusal cannot be ignored by mistake")]
-    #[doc(hidden)]
-    pub async fn upgrade(&self) -> Result<bool, Error> {
-        Ok(self.try_upgrade().await?.is_ok())
-    }
-
     fn ensure_rw_lock(&self) -> Result<(), Error> {
         if self.record.keys.kind() != Kind::RwLock {
             let message = "only a read-write lock can be upgraded or downgraded";

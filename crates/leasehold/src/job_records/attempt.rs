@@ -41,7 +41,7 @@ pub struct SlotAttempt {
 /// What follows if an attempt fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Retry {
-    /// Clients of release 0.3.0 do not record it.
+    /// The stored record does not say.
     Unknown,
     After(Duration),
     Exhausted,

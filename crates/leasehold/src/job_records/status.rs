@@ -191,13 +191,13 @@ impl JobStatus {
         self.missed
     }
 
-    /// Combines a job's record with its last success, which is all that clients of release 0.2.0 write.
+    /// Combines a job's record with its last success. The stored record may be missing, or may lack that success.
     pub(crate) fn combine(job: Option<Self>, last: Option<&Success>) -> Option<Self> {
         let Some(last) = last else { return job };
         let mut job = job.unwrap_or_else(|| Self { read_at: last.read_at, ..Self::default() });
         let finished = last.holder.observed_at;
         // If the record already has this success, its writer has updated the record too. Otherwise, the steps below
-        // apply the success as a newer client would have.
+        // apply the success to it.
         if job.success.as_ref().is_some_and(|known| known.holder == last.holder) {
             return Some(job);
         }

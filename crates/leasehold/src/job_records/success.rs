@@ -1,6 +1,4 @@
 //! The results of work that runs once per slot.
-//!
-//! `Once` and `SlotState` are exhaustive enums of a released API, so used-up attempts are an error and not a variant.
 
 use std::fmt;
 use std::ops::Range;
@@ -8,7 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use super::fixed_slot::SlotId;
 use crate::base::{Outcome, ServerTime};
-use crate::types::busy::{Busy, ClientHolder};
+use crate::types::busy::ClientHolder;
 use crate::types::done::check_release;
 use crate::types::error::Error;
 
@@ -22,14 +20,10 @@ pub enum Once<T, E> {
     Failed(E),
     /// The slot was already closed by this success, so the work did not run.
     AlreadyDone(Success),
-    /// The slot was open but the lock was busy, so the work did not run. Only the deprecated `try_once` returns this.
-    /// [`Lock::once`](crate::Lock::once) fails with [`ErrorKind::Busy`](crate::ErrorKind::Busy) instead.
-    Busy(Busy),
 }
 
 impl<T, E: From<Error>> Once<T, E> {
-    /// Returns the value of the work if this call ran it, or `None` if the slot was closed or the result is
-    /// [`Busy`](Self::Busy).
+    /// Returns the value of the work if this call ran it, or `None` if the slot was already closed.
     ///
     /// [`Done::into_result`](crate::Done::into_result) lists the error types that the work can have.
     ///
@@ -45,7 +39,7 @@ impl<T, E: From<Error>> Once<T, E> {
                 Ok(Some(output))
             }
             Self::Failed(error) => Err(error),
-            Self::AlreadyDone(_) | Self::Busy(_) => Ok(None),
+            Self::AlreadyDone(_) => Ok(None),
         }
     }
 }

@@ -86,7 +86,7 @@ fn other_rules(schedule: &Schedule, known: &NextRun) -> [Option<Schedule>; 2] {
     })
 }
 
-/// Estimates the offset of `time` from the nearest occurrence within two hours. Release 0.3.0 records no offsets.
+/// Estimates the offset of `time` from the nearest occurrence within two hours. A stored record may lack offsets.
 fn estimate_offset(schedule: &Schedule, time: ServerTime) -> Option<i64> {
     let around = [schedule.next_after(time.into())?, schedule.latest_at(time.into())?].map(ServerTime::from);
     let nearest = around.into_iter().min_by_key(|other| other.0.abs_diff(time.0))?;

@@ -131,25 +131,6 @@ impl OpenSlot {
         }
     }
 
-    /// Like [`start`](Self::start), but returns only the success that has closed the slot meanwhile, if any.
-    ///
-    /// # Errors
-    ///
-    /// See [`start`](Self::start). It also fails with [`ErrorKind::TooSoon`] during the delay after a failure.
-    ///
-    /// # Cancel safety
-    ///
-    /// See [`start`](Self::start).
-    #[deprecated(since = "0.3.0", note = "use `start`, whose result cannot be ignored by mistake")]
-    #[doc(hidden)]
-    pub async fn recheck(&self, held: &Held) -> Result<Option<Success>, Error> {
-        match self.start(held).await? {
-            Start::Attempt(_) => Ok(None),
-            Start::AlreadyDone(success) => Ok(Some(success)),
-            Start::RetryIn(delay) => Err(self.too_soon(delay)),
-        }
-    }
-
     /// Closes the slot, and returns its record. If it is already closed, the earlier record stays and is returned,
     /// unless this hold has started a [forced](crate::Slot::force) attempt.
     ///

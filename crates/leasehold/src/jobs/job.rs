@@ -177,8 +177,8 @@ impl Lock {
 
 /// Returns the job's status from a reply, or `None` if the job has neither a record nor a last success.
 ///
-/// Clients of release 0.2.0 write only the last success, so `combine` updates the status as a newer client would have:
-/// it ends the job's failed state and advances its due time.
+/// If the stored record lacks the last success, `combine` applies it, which ends the job's failed state and advances its
+/// due time.
 pub(super) fn status(records: SlotRecords) -> Option<JobStatus> {
     JobStatus::combine(records.job, records.last_success.as_ref())
 }

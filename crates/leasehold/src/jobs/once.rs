@@ -84,7 +84,9 @@ impl Lock {
     ///   scheduler's run can count as nested too.
     ///
     /// However, jobs with different names do not exclude each other. If two must not overlap, let the work of both take a
-    /// third lock. A renamed job starts without records.
+    /// third lock.
+    ///
+    /// A renamed job starts without records. Stop its old schedulers before you rename it, or it runs under both names.
     ///
     /// # Errors
     ///

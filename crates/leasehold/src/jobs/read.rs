@@ -83,7 +83,7 @@ impl Lock {
             (Some(run), _) if run.scheduled_at().is_some_and(|earlier| earlier < time) => {
                 format!("the earlier run for {} by {}", run.slot(), run.holder.name().escape_debug())
             }
-            // Clients of release 0.2.0, and holders without a slot, record no attempt.
+            // A holder without a slot records no attempt.
             // A run for this slot may start up to `EARLY_START` before `time`, because its host's clock may be ahead of
             // the server's. Only an older hold is therefore an earlier run.
             (None, Some(since)) if since + EARLY_START < time.into() => {

@@ -70,12 +70,4 @@ impl Barrier {
     pub fn name(&self) -> &str {
         self.lock.name()
     }
-
-    /// Like [`wait_timeout`](Self::wait_timeout), but returns `false` if the time runs out.
-    #[doc = behaves_like!("Barrier::wait")]
-    #[deprecated(since = "0.3.0", note = "use `wait_timeout`, whose timeout cannot be ignored by mistake")]
-    #[doc(hidden)]
-    pub async fn wait_within(&self, within: Duration) -> Result<bool, Error> {
-        Ok(self.wait_timeout(within).await?.is_ok())
-    }
 }

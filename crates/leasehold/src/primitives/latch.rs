@@ -122,22 +122,6 @@ impl Latch {
         self.lock.name()
     }
 
-    /// Like [`try_close`](Self::try_close), but returns `false` if the latch is already closed.
-    #[doc = behaves_like!("Latch::try_close")]
-    #[deprecated(since = "0.3.0", note = "use `try_close`, whose refusal cannot be ignored by mistake")]
-    #[doc(hidden)]
-    pub async fn close(&self, count: u32) -> Result<bool, Error> {
-        Ok(self.try_close(count).await?.is_ok())
-    }
-
-    /// Like [`wait_timeout`](Self::wait_timeout), but returns `false` if the time runs out.
-    #[doc = behaves_like!("Latch::wait")]
-    #[deprecated(since = "0.3.0", note = "use `wait_timeout`, whose timeout cannot be ignored by mistake")]
-    #[doc(hidden)]
-    pub async fn wait_within(&self, within: Duration) -> Result<bool, Error> {
-        Ok(self.wait_timeout(within).await?.is_ok())
-    }
-
     async fn change(&self, operation: ChangeOp) -> Result<ChangeReply, Error> {
         let context = &self.lock.driver.context;
         engine::change(context, &self.lock.spec.keys, context.new_owner(), operation).await

@@ -8,7 +8,6 @@ mod options;
 mod barrier;
 pub(crate) mod candidacy;
 pub(crate) mod deadline;
-pub(crate) mod deprecated;
 mod election;
 mod latch;
 mod lock;

@@ -22,9 +22,7 @@ const MAX_LOCKS: usize = 1_000;
 /// has. It always waits in order of name, so overlapping sets cannot deadlock.
 ///
 /// Under overload, it needs a longer [`max_wait`](Self::max_wait) than the callers of its single locks, or it spends
-/// all its time in the first queue. In a simulation, 45 callers shared two locks, and those that took a single lock had
-/// a limit of 200 ms. Multi-locks with the same limit never succeeded. With a limit of 1 s, they succeeded at least half
-/// as often as when no caller had a limit.
+/// all its time in the first queue.
 ///
 /// A [`fixed`](Self::fixed) lease and [`max_hold`](Self::max_hold) count from when all of the locks are held. Until
 /// then the client renews those it has, so they are free within one lease if it crashes.

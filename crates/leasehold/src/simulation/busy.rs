@@ -70,7 +70,7 @@ impl BusyCheck {
     }
 
     /// Runs the call, and notes its owners. No other task runs during a poll, so they are the ones created meanwhile.
-    pub(super) async fn follow<F: Future>(&mut self, call: F) -> F::Output {
+    async fn follow<F: Future>(&mut self, call: F) -> F::Output {
         let mut call = pin!(call);
         poll_fn(|task| {
             let before = self.driver.context.new_owner();
@@ -82,7 +82,7 @@ impl BusyCheck {
     }
 
     /// Panics unless a server was in a state that `busy` describes, at about the time of the limit or later.
-    pub(super) fn verify(&self, busy: &Busy) {
+    fn verify(&self, busy: &Busy) {
         let waited = if busy.is_queue_full() { Duration::ZERO } else { self.limit };
         // A client with a fast clock reaches its limit up to a tenth earlier.
         let mut since = self.started.saturating_add(waited / 10 * 9).saturating_sub(TOLERANCE);

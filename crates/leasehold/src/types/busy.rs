@@ -238,7 +238,7 @@ impl ClientHolder {
         holder_info::parse(&self.holder_info).2
     }
 
-    /// Returns the holder's host name. In a long name, `..` replaces the middle. Clients before 0.12.0 cut off the end.
+    /// Returns the holder's host name. In a long name, `..` replaces the middle.
     #[must_use]
     pub fn host(&self) -> Option<&str> {
         holder_info::parse(&self.holder_info).1

@@ -206,7 +206,7 @@ impl SeenRedisson {
 
 /// A snapshot of one waiter, which displays as its label, process and host. See [`Inspection`] for an example.
 ///
-/// Those are missing for an [anonymous](crate::Lock::anonymous) waiter, and for a client of an old release.
+/// Those are missing for an [anonymous](crate::Lock::anonymous) waiter.
 #[derive(Debug, Clone)]
 pub struct SeenWaiter {
     pub(crate) owner: String,

@@ -203,7 +203,7 @@ pub enum StopOutcome {
     Requested,
     /// The inspected hold has ended or was handed off, or the lock was not held when it was inspected.
     Changed,
-    /// The holder cannot be asked, because it is another library or a client of an old release.
+    /// The holder cannot be asked, because it is another library.
     Unsupported,
 }
 

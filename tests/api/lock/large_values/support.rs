@@ -8,7 +8,7 @@ use leasehold_testkit::{Admin, Reply, Server};
 use leasehold_tests::topology::is_cluster;
 use leasehold_tests::{client, ms};
 
-/// The ACL rule documented for version 0.1.0. It allows no command that measures a value.
+/// An ACL rule without the optional commands that measure a value.
 const OLD_RULE: &str = "~<prefix>* ~{<prefix>* &<prefix>push:* \
     +evalsha +eval +ping +subscribe +client|setname +client|id +info +select \
     +client|tracking +client|caching \

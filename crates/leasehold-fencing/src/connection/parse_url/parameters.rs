@@ -1,14 +1,10 @@
-//! Refuses the parameters that select something for the lock client, but that fred has ignored.
+//! Refuses the parameters that select something for the lock client, but that fred ignores.
 
 use fred::types::config::{Config, ServerConfig};
 use url::{Url, form_urlencoded};
 
 pub(super) const SENTINEL_FORM: &str =
     "write redis[s]-sentinel://[user:password@]host:port,host:port[/database]?sentinelServiceName=NAME";
-
-/// Earlier versions ignored the database, so their users' data is in database 0. Their lock clients did not ignore it.
-const KEEP_DATA: &str = "if an earlier version of `connect_url` accepted this URL, keep your marks and counters by \
-    removing the database only from the URL of this call; a lock client needs it, or its locks would move to database 0";
 
 const NO_LOGIN: &str =
     "a parameter cannot set the login; write user:password@ before the host, which is localhost for a socket";
@@ -83,13 +79,12 @@ fn check_selection(name: &str, value: &str, config: &Config) -> Result<(), Strin
 }
 
 /// Returns the remedy for a database that fred would ignore.
-pub(super) fn database_advice(server: &ServerConfig) -> String {
-    let remedy = if server.is_clustered() {
+pub(super) fn database_advice(server: &ServerConfig) -> &'static str {
+    if server.is_clustered() {
         "use `Client::redis_fence` of leasehold on Valkey, because fred uses only database 0 of a cluster"
     } else if server.is_unix_socket() {
         "put the database in a `Config` for `connect`"
     } else {
         "put the database in the path, as in redis://host/1"
-    };
-    format!("{KEEP_DATA}. Otherwise, {remedy}")
+    }
 }

@@ -175,15 +175,15 @@ fn a_url_that_contradicts_itself_is_refused_by_both() {
 }
 
 #[test]
-fn a_refused_database_is_to_be_removed_only_from_the_url_of_the_call() {
-    for url in [
-        "redis://h?database=2",
-        "redis+unix:///s?database=2",
-        "redis-sentinel://h?sentinelServiceName=m&database=2",
-        "redis-cluster://h?database=2",
-        "redis-cluster://h/2",
+fn a_refused_database_gets_the_advice_for_its_kind_of_server() {
+    for (url, advice) in [
+        ("redis://h?database=2", "in the path"),
+        ("redis+unix:///s?database=2", "in a `Config`"),
+        ("redis-sentinel://h?sentinelServiceName=m&database=2", "in the path"),
+        ("redis-cluster://h?database=2", "`Client::redis_fence`"),
+        ("redis-cluster://h/2", "`Client::redis_fence`"),
     ] {
-        assert_refused(url, "only from the URL of this call");
+        assert_refused(url, advice);
     }
 }
 

@@ -26,16 +26,14 @@ pub(crate) async fn inspect_shared(context: &Context, keys: &Keys) -> Result<See
     send_with_retries(context, keys, Phase::Inspect, || backend.inspect_shared(keys, timeout)).await
 }
 
-/// Asks `holder` to stop, if it still holds the lock and its client supports such requests.
+/// Asks `holder` to stop, if it still holds the lock. A holder whose owner ID has an unknown format cannot be asked.
 pub(crate) async fn request_stop(
     context: &Context,
     keys: &Keys,
     holder: &ClientHolder,
     reason: &str,
 ) -> Result<StopOutcome, Error> {
-    // The format of the owner ID shows whether its client supports requests to stop. Versions up to 0.2.0 do not.
-    let Some(owner) = holder.owner().parse().ok().filter(|owner: &OwnerId| owner.accepts_stop_requests())
-    else {
+    let Ok(owner) = holder.owner().parse::<OwnerId>() else {
         return Ok(StopOutcome::Unsupported);
     };
     let send = || {

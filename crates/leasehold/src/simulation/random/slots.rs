@@ -51,7 +51,7 @@ impl SlotLog {
             // With acknowledgement a primary may crash, and only the caller that wrote the record waited for the
             // replica.
             Once::AlreadyDone(success) => (success, !self.plan.acknowledges),
-            Once::Ran(_) | Once::Failed(()) | Once::Busy(_) => return,
+            Once::Ran(_) | Once::Failed(()) => return,
         };
         self.with_slot(slot, |runs| {
             let run = (success.holder().owner().to_owned(), success.token());

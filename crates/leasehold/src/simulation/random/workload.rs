@@ -21,7 +21,7 @@ use crate::simulation::busy::BusyCheck;
 use crate::simulation::history::{History, Operation, Share, tolerate};
 use crate::simulation::ms;
 use crate::simulation::world::{Process, World};
-use crate::{AnyClient, CancellationToken, Client, ErrorKind, Guard, Held, Kind, Lock, Once, Schedule, Slot};
+use crate::{AnyClient, CancellationToken, Client, ErrorKind, Guard, Held, Kind, Lock, Schedule, Slot};
 
 /// The exclusive locks. In a cluster, the first two share a slot.
 pub(super) const LOCKS: [&str; 3] = ["{a}1", "{a}2", "b"];
@@ -439,11 +439,8 @@ impl Worker {
         };
         let (lock, limit) =
             if self.rng.u8(..4) == 0 { (lock.no_wait(), Duration::ZERO) } else { (lock, Duration::MAX) };
-        let mut check = self.busy_check(JOBS[0], Share::LOCK, limit);
-        let once = tolerate(check.follow(lock.once(&slot, work)).await)?;
-        if let Once::Busy(busy) = &once {
-            check.verify(busy);
-        }
+        let check = self.busy_check(JOBS[0], Share::LOCK, limit);
+        let once = tolerate(check.run(lock.once(&slot, work)).await)?;
         shared.slots.note_result(&name, &once);
         Some(())
     }

@@ -42,7 +42,7 @@ pub(super) async fn describe_and_end_frozen(
         descriptions.push(session);
     }
     if descriptions.is_empty() {
-        // The transaction has just ended, or has locked only the row, as release 0.1 does.
+        // The transaction has just ended, or has locked only the mark's row.
         return Ok("an unknown session".to_owned());
     }
     Ok(descriptions.join(", "))

@@ -215,7 +215,7 @@ fn job_record(fields: &mut Fields, holder: &str, read_at: ServerTime) -> Result<
     }))
 }
 
-/// Reads `next_run` and `offsets`. Release 0.3.0 replaces only the first, so the offsets may belong to other times.
+/// Reads `next_run` and `offsets`. A stored record may lack offsets, or have offsets that belong to other times.
 ///
 /// `offsets` is `<start> <due> <UTC offset of start> <UTC offset of due>`.
 fn next_run(fields: &mut Fields) -> Result<Option<NextRun>> {

@@ -142,8 +142,8 @@ async fn pass_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired<()>, Err
 
 /// Ends the acquisition of a caller that has passed. The server stores nothing for it, so no release is needed.
 ///
-/// The exception is a hand-over by a client of version 0.4.0 or earlier, which grants the lock to any waiter. That grant
-/// is released in the caller's task, because the caller may try to acquire the lock next.
+/// The exception is a hand-over that grants the lock to such a caller, in the two cases that `hand_over.lua` describes.
+/// That grant is released in the caller's task, because the caller may try to acquire the lock next.
 async fn finish(acquisition: &Acquisition<'_>, win: Win) -> Result<Acquired<()>, Error> {
     let Acquisition { context, spec, owner, .. } = *acquisition;
     // True if one of the owner's requests may still reach the server after the release.

@@ -1,7 +1,7 @@
 //! Slots while time passes, requests are lost and the server is unreachable.
 
 use super::*;
-use crate::{Once, Ran, Slot, SlotState};
+use crate::{Once, Ran, Slot, SlotState, Start};
 
 /// Runs `work` in a slot that must be open.
 async fn run<T>(lock: &Lock, slot: &Slot, work: impl Future<Output = T>) -> Ran<T> {
@@ -24,7 +24,6 @@ fn work_that_crosses_a_boundary_closes_the_period_in_which_it_began() {
 }
 
 #[test]
-#[expect(deprecated, reason = "`recheck` is a released method")]
 fn a_caller_that_waits_past_its_period_still_finds_the_record() {
     on_each_backend(async |one, _| {
         let lock = one.lock("a").unwrap();
@@ -33,7 +32,8 @@ fn a_caller_that_waits_past_its_period_still_finds_the_record() {
         let success = run(&lock, &slot, async {}).await.record.unwrap();
         sleep(SECOND).await;
         assert!(matches!(lock.check_slot(&slot).await, Ok(SlotState::Open(_))), "the next period has begun");
-        let found = open.recheck(&hold(&lock).await.held()).await.unwrap().unwrap();
+        let start = open.start(&hold(&lock).await.held()).await.unwrap();
+        let Start::AlreadyDone(found) = start else { panic!("the slot is open") };
         assert_eq!((found.token(), found.period()), (success.token(), success.period()));
     });
 }
@@ -49,7 +49,7 @@ fn a_holder_that_is_cut_off_keeps_its_output_and_leaves_the_slot_open() {
 }
 
 #[test]
-fn once_outlasts_an_outage_that_fails_try_once() {
+fn once_outlasts_an_outage_that_fails_it_with_no_wait() {
     Rig::run(async |rig| {
         let slot = Slot::named("x").unwrap();
         cut_link(&rig);

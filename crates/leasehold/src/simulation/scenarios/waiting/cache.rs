@@ -1,4 +1,4 @@
-//! The recipe of "Filling a cache" in the manual, and its version of 0.7.0, which users have copied.
+//! The recipe of "Filling a cache" in the manual.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
@@ -9,9 +9,8 @@ use super::*;
 const CACHE_LEASE: Duration = ms(5_000);
 const COMPUTE_TIME: Duration = ms(100);
 
-/// After how many waits without a value each version of the recipe calls `acquire`.
-const CURRENT: usize = 2;
-const OF_0_7: usize = usize::MAX;
+/// After how many waits without a value the recipe calls `acquire`.
+const MAX_WAITS: usize = 2;
 
 #[derive(Default)]
 struct Cache {
@@ -70,24 +69,24 @@ async fn instance(rig: &Rig) -> Instance {
 #[test]
 fn waiters_get_the_value_within_a_lease_although_the_dead_instance_has_waiters() {
     for failure in [Failure::Killed, Failure::Frozen] {
-        for (max_waits, dead_waiter_wants_hold) in [(OF_0_7, false), (CURRENT, false), (OF_0_7, true)] {
+        for dead_waiter_wants_hold in [false, true] {
             Rig::run(async |rig| {
                 let cache = Cache::failing(0);
                 let victim = instance(&rig).await;
-                cache.request(&victim, max_waits, LEASE);
+                cache.request(&victim, MAX_WAITS, LEASE);
                 sleep(SHORT).await;
-                cache.request(&victim, if dead_waiter_wants_hold { 0 } else { max_waits }, LEASE);
+                cache.request(&victim, if dead_waiter_wants_hold { 0 } else { MAX_WAITS }, LEASE);
                 sleep(SHORT).await;
                 let mut requests = Vec::new();
                 for _ in 0..10 {
-                    requests.push(cache.request(&instance(&rig).await, max_waits, COMPUTE_TIME));
+                    requests.push(cache.request(&instance(&rig).await, MAX_WAITS, COMPUTE_TIME));
                 }
                 sleep(SECOND).await;
                 failure.hit(&victim.0).await;
                 // A frozen waiter that wants a hold may get one grant, of 1 s.
                 let limit = CACHE_LEASE + if dead_waiter_wants_hold { SECOND * 2 } else { ms(500) };
                 let result = timeout(limit, try_join_all(requests)).await;
-                assert!(result.is_ok(), "{failure:?}, {max_waits} waits, {dead_waiter_wants_hold}");
+                assert!(result.is_ok(), "{failure:?}, {dead_waiter_wants_hold}");
             });
         }
     }
@@ -101,7 +100,7 @@ fn a_failing_origin_costs_a_few_scripts_per_request() {
         let load = async {
             let mut requests = Vec::new();
             for instance in instances.iter().cycle().take(150) {
-                requests.push(cache.request(instance, CURRENT, COMPUTE_TIME));
+                requests.push(cache.request(instance, MAX_WAITS, COMPUTE_TIME));
                 sleep(ms(20)).await;
             }
             try_join_all(requests).await.unwrap();
@@ -117,9 +116,9 @@ fn waiters_get_the_value_together_after_one_failure_or_crash() {
         Rig::run(async |rig| {
             let cache = Cache::failing(usize::from(!is_crash));
             let [first, other] = [instance(&rig).await, instance(&rig).await];
-            cache.request(&first, CURRENT, SECOND);
+            cache.request(&first, MAX_WAITS, SECOND);
             sleep(SHORT).await;
-            let requests: Vec<_> = (0..200).map(|_| cache.request(&other, CURRENT, COMPUTE_TIME)).collect();
+            let requests: Vec<_> = (0..200).map(|_| cache.request(&other, MAX_WAITS, COMPUTE_TIME)).collect();
             sleep(SHORT).await;
             if is_crash {
                 first.0.kill();

@@ -43,7 +43,6 @@ for _, record in ipairs({records.attempts, records.job}) do
   end
 end
 count_failure(records.job, failed.slot, now)
--- Clients of 0.5.0 and earlier ignore the mark. They start an attempt because 0 is below every limit.
 grant(records.attempts, '0')
 write_job_fields(attempts_key, records.attempts)
 if next(records.job) then

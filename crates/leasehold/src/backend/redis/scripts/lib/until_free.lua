@@ -1,9 +1,9 @@
--- Waiters that only wait until an exclusive lock is free. They have the share 0, and never get a hold: a hand-over lets
--- them pass, and continues with the next waiter.
+-- Waiters that only wait until an exclusive lock is free. They have the share 0. A hand-over lets them pass, and
+-- continues with the next waiter. In the two cases that hand_over describes, it grants the lock to such a waiter
+-- instead, and the client then releases it.
 --
 -- The field `passed` of the waiters hash has the highest ticket that has passed. A client that polls or has missed the
--- message finds it at its next recheck. The scripts of 0.4.0 and earlier grant the lock to such a waiter instead, and
--- its client then releases it.
+-- message finds it at its next recheck.
 
 local function waits_until_free(entry)
   local _, _, kind, share = parse_waiter(entry)

@@ -44,7 +44,7 @@ pub(super) enum Step {
     Succeed {
         age: usize,
     },
-    /// Records a success without a start, as the deprecated API allows.
+    /// Records a success without a start, which `record_success` allows.
     SucceedAtOnce(Caller),
     Fail {
         age: usize,
