@@ -21,7 +21,6 @@ pub mod http_store;
 pub mod object_store;
 pub mod redis;
 pub mod redis_store;
-pub mod released;
 pub mod server;
 pub mod sql_store;
 pub mod test_store;

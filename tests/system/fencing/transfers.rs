@@ -1,5 +1,5 @@
-//! Transfers money between accounts under multi-locks, while holders pause past their leases. The holders use every way
-//! to fence a transaction, including the statements of release 0.4.0, and the sum must stay constant.
+//! Transfers money between accounts under multi-locks, while holders pause past their leases. The holders use both ways
+//! to fence a transaction, and the sum must stay constant.
 //!
 //! `LEASEHOLD_TEST_SEED` decides each holder's choices, but not the interleaving.
 
@@ -11,7 +11,6 @@ use leasehold::{AllGuard, Client, ErrorKind};
 use leasehold_fencing::{FenceError, SqlFence};
 use leasehold_testdb::databases;
 use leasehold_testdb::fence_check::{FenceCheck as _, on_each_server};
-use leasehold_testdb::released::Released as _;
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::rng::Rng;
 use leasehold_tests::{client, ms};
@@ -26,7 +25,6 @@ const LEASE: Duration = ms(200);
 enum Method {
     FenceCheck,
     BeginAll,
-    Released,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -63,7 +61,7 @@ impl Transfer {
         Self {
             accounts,
             amount: 1 + i32::try_from(rng.below(1000)).unwrap(),
-            method: *rng.one_of(&[Method::FenceCheck, Method::BeginAll, Method::Released]),
+            method: *rng.one_of(&[Method::FenceCheck, Method::BeginAll]),
             pause: if rng.once_in(3) { *rng.one_of(&pauses) } else { Pause::Never },
             guard,
         }
@@ -109,25 +107,23 @@ macro_rules! fenced {
     ($pool:ident, $fence:ident, $transfer:ident, |$connection:ident| $body:expr) => {
         async {
             let tokens = $transfer.guard.tokens();
-            let mut tx = match $transfer.method {
+            match $transfer.method {
                 Method::FenceCheck => {
                     let mut tx = $pool.begin().await.unwrap();
                     unless_stale(tx.fence_check(&tokens).await)?;
-                    tx
+                    let $connection = &mut *tx;
+                    let output = $body;
+                    tx.commit().await.unwrap();
+                    Some(output)
                 }
-                Method::Released => $pool.released_begin(&tokens).await?,
                 Method::BeginAll => {
                     let mut tx = unless_stale($fence.begin_all(&$pool, &tokens).await)?;
                     let $connection = &mut *tx;
                     let output = $body;
                     tx.commit().await.unwrap();
-                    return Some(output);
+                    Some(output)
                 }
-            };
-            let $connection = &mut *tx;
-            let output = $body;
-            tx.commit().await.unwrap();
-            Some(output)
+            }
         }
         .await
     };
@@ -143,12 +139,15 @@ async fn transfers_under_multi_locks_keep_the_sum_while_holders_pause() {
         raw_sql(insert).execute(&pool).await.unwrap();
         // Concurrent first claims of a resource can deadlock in InnoDB if one of them is rolled back.
         let all = client.all((0..ACCOUNTS).map(|account| format!("accounts:{account}"))).unwrap();
-        drop(pool.released_begin(&all.acquire().await.unwrap().tokens()).await);
+        let scope = format!("{}accounts", server.prefix());
+        let first = all.acquire().await.unwrap();
+        SqlFence::new(scope.as_str()).begin_all(&pool, first.tokens()).await.unwrap().commit().await.unwrap();
+        drop(first);
 
         let committed = Cell::new(0);
         let rejected = Cell::new(0);
         let holder = async |mut rng: Rng| {
-            let fence = SqlFence::new(format!("{}accounts", server.prefix()));
+            let fence = SqlFence::new(scope.as_str());
             for _ in 0..TRANSFERS {
                 let transfer = Transfer::start(&client, &mut rng).await;
                 let [from, to] = transfer.accounts;

@@ -9,7 +9,6 @@ use futures_util::future::join_all;
 use leasehold_fencing::{FenceError, MySqlFence, PgFence, SqlFence, Token};
 use leasehold_testdb::databases;
 use leasehold_testdb::fence_check::{FenceCheck as _, on_each_server, sqlstate};
-use leasehold_testdb::released::Released as _;
 use leasehold_testdb::tokens::{token, unique_name};
 use leasehold_testkit::eventually;
 use sqlx::mysql::{MySqlDatabaseError, MySqlPoolOptions};
@@ -92,7 +91,7 @@ async fn short_requests_unblock_a_frozen_holders_resource_and_leave_the_pool_usa
 #[tokio::test]
 async fn cancelled_claims_return_their_connection() {
     on_each_server!(|pool| {
-        let open = pool.released_begin(&[token("orders/1", 7, 1)]).await.unwrap();
+        let open = SqlFence::new("orders").begin(&pool, &token("orders/1", 7, 1)).await.unwrap();
         let options = pool.options().clone().max_connections(1);
         let single = options.connect_with((*pool.connect_options()).clone()).await.unwrap();
         let fence = SqlFence::new("orders");
@@ -111,21 +110,24 @@ async fn newer_claim_ends_every_kind_of_frozen_transaction() {
     let warnings = Warnings::capture();
     let cases = CLAIMANTS.map(async |claimant| {
         let clock = 1 << 50;
-        let [released, sequential, plain, first, later] =
+        let [ordinary, sequential, plain, first, later] =
             [clock, 7, 7, clock + 7, clock + 7].map(|sequence| token(&unique_name("orders/"), sequence, 1));
-        pool.released_claim(&token(later.resource(), clock, 1)).await;
-        let mut frozen = vec![pool.released_begin(released.as_ref()).await.unwrap()];
+        let fence = PgFence::new("orders");
+        fence.claim(&pool, &token(later.resource(), clock, 1)).await.unwrap();
+        let frozen_ordinary = fence.begin(&pool, &ordinary).await.unwrap();
+        let mut frozen = Vec::new();
         for uncommitted in [&plain, &first, &later] {
             let mut tx = pool.begin().await.unwrap();
             tx.fence_check(uncommitted).await.unwrap();
             frozen.push(tx);
         }
         let frozen_sequential = PgFence::new("orders").sequential().begin(&pool, &sequential).await.unwrap();
-        let newer = [released, sequential, plain, first, later]
+        let newer = [ordinary, sequential, plain, first, later]
             .map(|old| token(old.resource(), old.sequence() + 1, 2));
         for outcome in join_all(newer.iter().map(|token| claimant.claim(&pool, token))).await {
             outcome.unwrap();
         }
+        frozen_ordinary.commit().await.unwrap_err();
         frozen_sequential.commit().await.unwrap_err();
         for tx in frozen {
             tx.commit().await.unwrap_err();

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use leasehold_fencing::{FenceError, SqlFence, conformance};
+use leasehold_fencing::{Dialect, FenceError, SqlFence, conformance};
 use leasehold_testdb::databases::{self, WaitUntilBlocked as _};
 use leasehold_testdb::fence_check::{
     BeginAt as _, FenceCheck as _, FunctionStore, LEVELS, on_each_server, sqlstate,
 };
-use leasehold_testdb::released::Released as _;
 use leasehold_testdb::sql_store::{MySqlStore, PgStore};
 use leasehold_testdb::tokens::{token, unique_name};
 use sqlx::mysql::MySqlPoolOptions;
@@ -17,6 +16,11 @@ use tokio::time::timeout;
 
 /// How long a call must stay pending to count as waiting.
 const PAUSE: Duration = Duration::from_millis(200);
+
+/// Returns a fence that remembers no claim.
+fn fence<DB: Dialect>() -> SqlFence<DB> {
+    SqlFence::new("orders")
+}
 
 #[tokio::test]
 async fn fence_check_conforms_at_each_isolation_level_in_postgres() {
@@ -109,7 +113,7 @@ async fn fence_check_decodes_every_name_as_the_fence_stores_it() {
 #[tokio::test]
 async fn stale_token_is_refused_without_waiting_for_an_open_claim() {
     on_each_server!(|pool| {
-        pool.released_claim(&token("orders/1", 7, 1)).await;
+        fence().claim(&pool, &token("orders/1", 7, 1)).await.unwrap();
         let mut open = pool.begin().await.unwrap();
         open.fence_check(token("orders/1", 8, 2)).await.unwrap();
         let outcome = pool.acquire().await.unwrap().fence_check(token("orders/1", 6, 3)).await;
@@ -120,7 +124,7 @@ async fn stale_token_is_refused_without_waiting_for_an_open_claim() {
 #[tokio::test]
 async fn write_after_an_ignored_rejection_fails() {
     on_each_server!(|pool| {
-        pool.released_claim(&token("orders/1", 8, 2)).await;
+        fence().claim(&pool, &token("orders/1", 8, 2)).await.unwrap();
         let mut tx = pool.begin().await.unwrap();
         raw_sql("INSERT INTO register (name) VALUES ('before')").execute(&mut *tx).await.unwrap();
         let error = tx.fence_check_text(Some(&token("orders/1", 7, 1).to_string())).await.unwrap_err();
@@ -137,7 +141,7 @@ async fn claim_in_a_transaction_sees_the_last_commit_or_refuses() {
         raw_sql("INSERT INTO register (name, value) VALUES ('1', 0)").execute(&pool).await.unwrap();
         for (level, expected) in LEVELS.into_iter().zip(1..) {
             let resource = unique_name("orders/");
-            let mut last = pool.released_begin(&[token(&resource, 7, 1)]).await.unwrap();
+            let mut last = fence().begin(&pool, &token(&resource, 7, 1)).await.unwrap();
             raw_sql("UPDATE register SET value = value + 1").execute(&mut *last).await.unwrap();
             let mut next = Box::pin(async {
                 let ours = token(&resource, 8, 2);
@@ -172,7 +176,7 @@ pub(super) async fn check_earlier_read(pool: &MySqlPool) {
         tx
     };
     let old = token("orders/1", 7, 1);
-    pool.released_claim(&old).await;
+    fence().claim(pool, &old).await.unwrap();
     let mut current = begin_and_read().await;
     current.fence_check(&old).await.unwrap();
     current.commit().await.unwrap();
@@ -180,7 +184,7 @@ pub(super) async fn check_earlier_read(pool: &MySqlPool) {
     let mut stale = begin_and_read().await;
     let claimed_since = begin_and_read().await;
     let new = token("orders/1", 8, 2);
-    pool.released_claim(&new).await;
+    fence().claim(pool, &new).await.unwrap();
     let outcome = stale.fence_check(&old).await;
     assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{outcome:?}");
     // The snapshot of each could lack the previous holder's last commit.
@@ -194,7 +198,7 @@ pub(super) async fn check_earlier_read(pool: &MySqlPool) {
 async fn session_at_read_committed_can_claim_after_other_statements_in_mysql() {
     for (pool, _database) in databases::mariadb_and_mysql().await {
         raw_sql("INSERT INTO register (name, value) VALUES ('1', 0)").execute(&pool).await.unwrap();
-        let mut last = pool.released_begin(&[token("orders/2", 7, 1)]).await.unwrap();
+        let mut last = fence().begin(&pool, &token("orders/2", 7, 1)).await.unwrap();
         raw_sql("UPDATE register SET value = 1").execute(&mut *last).await.unwrap();
 
         let mut next = pool.acquire().await.unwrap().detach();
@@ -230,13 +234,14 @@ async fn fence_check_works_without_autocommit_and_with_snapshot_isolation() {
         let _ = query("SET innodb_snapshot_isolation = ON").execute(&manual).await;
         let mut connection = manual.acquire().await.unwrap();
         raw_sql("SET autocommit = 0").execute(&mut *connection).await.unwrap();
-        let last = pool.released_begin(&[token("orders/1", 7, 1)]).await.unwrap();
+        let last = fence().begin(&pool, &token("orders/1", 7, 1)).await.unwrap();
         let mut check = Box::pin(connection.fence_check(token("orders/1", 8, 2)));
         assert!(timeout(PAUSE, &mut check).await.is_err(), "the claim did not wait");
         last.commit().await.unwrap();
         check.await.unwrap();
         raw_sql("ROLLBACK").execute(&mut *connection).await.unwrap();
-        assert!(pool.released_begin(&[token("orders/1", 7, 1)]).await.is_some(), "the call has committed");
+        let earlier = fence().begin(&pool, &token("orders/1", 7, 1)).await;
+        assert!(earlier.is_ok(), "the call has committed");
     }
 }
 
@@ -255,22 +260,22 @@ async fn transactions_of_a_hold_overlap_once_the_claim_is_committed() {
         first.commit().await.unwrap();
         second.await.commit().await.unwrap();
         let open = join_all(LEVELS.map(begin)).await;
-        assert!(pool.released_begin(ours.as_ref()).await.is_some());
+        fence().begin(&pool, &ours).await.unwrap().commit().await.unwrap();
         drop(open);
     });
 }
 
 #[tokio::test]
-async fn fence_check_and_the_released_fence_exclude_each_other() {
+async fn fence_check_and_sql_fence_exclude_each_other() {
     on_each_server!(|pool| {
         let old = token("orders/é", 7, 1);
         let new = token("orders/é", 8, 2);
-        pool.released_claim(&old).await;
+        fence().claim(&pool, &old).await.unwrap();
         let mut open = pool.begin().await.unwrap();
         open.fence_check(&old).await.unwrap();
-        let mut claim = Box::pin(pool.released_claim(&new));
+        let mut claim = Box::pin(async { drop(fence().claim(&pool, &new).await.unwrap()) });
         tokio::select! {
-            () = &mut claim => panic!("the released claim did not wait"),
+            () = &mut claim => panic!("the claim did not wait"),
             () = pool.wait_until_blocked() => {}
         }
         // A later transaction queues behind the claim.
@@ -283,7 +288,8 @@ async fn fence_check_and_the_released_fence_exclude_each_other() {
         assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{outcome:?}");
 
         pool.acquire().await.unwrap().fence_check(token("orders/é", 9, 3)).await.unwrap();
-        assert!(pool.released_begin(&[new]).await.is_none());
+        let outcome = fence().begin(&pool, &new).await;
+        assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{outcome:?}");
     });
 }
 

@@ -21,4 +21,3 @@ mod sequential;
 mod several;
 mod starvation;
 mod timeouts;
-mod upgrade;

@@ -10,7 +10,7 @@ use leasehold_testdb::tokens::{token, unique_name};
 use sqlx::mysql::MySqlPoolOptions;
 use sqlx::{AssertSqlSafe, MySqlPool, query, query_scalar, raw_sql};
 
-use super::{migrate, plain_sql, prune, schema, starvation, upgrade};
+use super::{migrate, plain_sql, prune, schema, starvation};
 
 #[tokio::test]
 async fn works_on_mariadb() {
@@ -34,7 +34,6 @@ async fn check_all(server: Arc<Server>) {
     conformance(&MySqlStore::new(without_autocommit(&pool, 8).await, "run").await, "run/1").await.unwrap();
     raw_sql("DELETE FROM fence_mark").execute(&pool).await.unwrap();
     plain_sql::check(&pool, "MySQL and MariaDB", |hex| format!("X'{hex}'")).await;
-    upgrade::check(&pool, &upgrade::MYSQL).await;
     prune::check(&pool).await;
     prune::check_open_transaction(&pool).await;
 }

@@ -5,7 +5,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use leasehold_fencing::{Dialect, FenceError, PgFence, SqlFence, Token};
 use leasehold_testdb::databases;
 use leasehold_testdb::fence_check::on_each_server;
-use leasehold_testdb::released::Released as _;
 use leasehold_testdb::tokens::token;
 use sqlx::{AssertSqlSafe, Executor, FromRow, Pool, Row as _, raw_sql};
 
@@ -224,29 +223,13 @@ async fn fence_prune_skips_a_locked_mark() {
     });
 }
 
-#[tokio::test]
-async fn released_and_current_fences_honour_each_others_floors() {
-    on_each_server!(|pool| {
-        let issued = |name: &str, days| token(name, days_ago(days), 1);
-        pool.released_claim(&issued("invoices:1", 90)).await;
-        pool.released_prune(days_ago(85)).await;
-        assert!(!accepts(&pool, &issued("invoices:1", 95)).await);
-
-        pool.released_claim(&issued("invoices:2", 70)).await;
-        pool.released_claim(&issued("orders:1", 40)).await;
-        assert_eq!(SqlFence::new("orders").prune(&pool, 30 * DAY).await.unwrap(), 1);
-        assert!(pool.released_begin(&[issued("orders:1", 45)]).await.is_none());
-        assert!(!accepts(&pool, &issued("invoices:1", 95)).await, "the released floor still applies");
-
-        // This deletes a mark of another scope without raising the floor that it knows.
-        pool.released_prune(days_ago(60)).await;
-        assert!(!accepts(&pool, &issued("invoices:2", 75)).await);
-        assert!(!accepts(&pool, &issued("orders:1", 45)).await);
-    });
-}
-
 /// The sequence of a token that was issued in 2020.
 const PRUNED: u64 = 1_600_000_000_000_000;
+
+/// The rows that `prune` of 0.4.0 leaves in place of a mark with the sequence `PRUNED`: in a table without floors, and in
+/// one that has the floor of a scope. Do not change them.
+const FLOORS_OF_0_4: [&[(&str, u64)]; 2] =
+    [&[("", PRUNED + 1)], &[("", PRUNED + 1), ("#floor:orders:", PRUNED + 1)]];
 
 /// The rows that `prune` of 0.5.0 leaves in the scope `orders` in place of a mark with the sequence `PRUNED`. Do not
 /// change them.
@@ -259,7 +242,7 @@ async fn assert_floor_covers_only_its_scope<DB: Dialect>(pool: &Pool<DB>) {
     assert!(accepts(pool, &token("invoices:1", PRUNED, 1)).await);
 }
 
-async fn check_floors_of_0_5<DB: Dialect>(pool: &Pool<DB>)
+async fn insert_floors<DB: Dialect>(pool: &Pool<DB>, floors: &[(&str, u64)])
 where
     for<'c> &'c mut DB::Connection: Executor<'c, Database = DB>,
 {
@@ -268,19 +251,38 @@ where
         "MySQL" => "''",
         _ => "zeroblob(16)",
     };
-    let rows = FLOORS_OF_0_5.map(|(name, sequence)| format!("('{name}', {sequence}, {holder})"));
+    let rows: Vec<_> =
+        floors.iter().map(|(name, sequence)| format!("('{name}', {sequence}, {holder})")).collect();
     let insert = format!("INSERT INTO fence_mark (resource, seq, holder) VALUES {}", rows.join(", "));
     raw_sql(AssertSqlSafe(insert)).execute(pool).await.unwrap();
-    assert_floor_covers_only_its_scope(pool).await;
+}
+
+#[tokio::test]
+async fn a_stored_floor_without_a_scope_covers_every_scope_before_and_after_a_prune() {
+    for floors in FLOORS_OF_0_4 {
+        on_each_server!(|pool| {
+            insert_floors(&pool, floors).await;
+            assert!(!accepts(&pool, &token("invoices:1", PRUNED, 1)).await);
+
+            let fence = SqlFence::new("orders");
+            fence.claim(&pool, &token("orders:1", days_ago(40), 1)).await.unwrap();
+            assert_eq!(fence.prune(&pool, 30 * DAY).await.unwrap(), 1);
+            assert!(!accepts(&pool, &token("orders:1", days_ago(45), 1)).await);
+            assert!(!accepts(&pool, &token("invoices:1", PRUNED, 1)).await);
+            assert!(accepts(&pool, &token("invoices:1", PRUNED + 1, 2)).await);
+        });
+    }
 }
 
 #[tokio::test]
 async fn scoped_floors_of_0_5_still_apply() {
     on_each_server!(|pool| {
-        check_floors_of_0_5(&pool).await;
+        insert_floors(&pool, &FLOORS_OF_0_5).await;
+        assert_floor_covers_only_its_scope(&pool).await;
     });
     let Some((pool, _database)) = databases::sqlite().await else { return };
-    check_floors_of_0_5(&pool).await;
+    insert_floors(&pool, &FLOORS_OF_0_5).await;
+    assert_floor_covers_only_its_scope(&pool).await;
 }
 
 #[tokio::test]
