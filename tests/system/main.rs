@@ -5,7 +5,6 @@
 
 mod blocking;
 mod cluster;
-mod compat;
 mod fencing;
 mod hand_over;
 mod layers;
@@ -14,6 +13,8 @@ mod manual;
 mod metrics;
 mod model;
 mod multi_lock;
+mod queue;
+mod redisson;
 mod replication;
 mod runtimes;
 mod scheduler_errors;

@@ -2,6 +2,8 @@
 
 mod partial_jobs;
 mod primitives;
+mod records;
+mod slots;
 
 use leasehold_testkit::Server;
 
@@ -12,4 +14,10 @@ async fn write(server: &Server, command: &[&str]) {
 
 async fn get(server: &Server, key: &str) -> String {
     server.admin().await.call(&["GET", key]).await.text()
+}
+
+/// Returns the server's time in microseconds.
+async fn time(server: &Server) -> i64 {
+    let time = server.admin().await.call(&["TIME"]).await.array();
+    time[0].int() * 1_000_000 + time[1].int()
 }

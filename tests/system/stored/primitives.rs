@@ -7,6 +7,7 @@ use leasehold_testkit::Server;
 use leasehold_tests::{COMMAND_TIMEOUT, Limited, acquire_free, client, client_builder};
 
 use super::{get, write};
+use crate::support::finish;
 
 const OWNER: &str = "0ed49001-0b81-8a99-abac-8399aad92eb4:7";
 
@@ -109,9 +110,9 @@ async fn a_stored_latch_stays_closed_until_its_count_is_zero() {
     let latch = client(&server).await.latch("ready").unwrap();
     assert!(latch.try_close(5).await.unwrap().is_err());
     assert_eq!(latch.count_down().await.unwrap(), 1);
-    assert!(latch.no_wait().wait().await.is_busy());
+    assert_eq!(latch.count().await.unwrap(), 1);
     assert_eq!(latch.count_down().await.unwrap(), 0);
-    latch.no_wait().wait().await.unwrap();
+    finish("the wait", latch.wait()).await.unwrap();
 }
 
 /// Stores `count` in the counters of a lock and a semaphore, and checks that the next token of each follows it.
