@@ -19,6 +19,9 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
+        with:
+          # The upgrade tests build the last release from the history.
+          fetch-depth: 0
       - run: rustup toolchain install stable --profile minimal && rustup default stable
       - run: sudo apt-get update && sudo apt-get install --yes postgresql
       # The command from the README. The tests download a server. Naming the shell turns on `pipefail`.
@@ -27,6 +30,7 @@ jobs:
       - name: Check that the tests of PostgreSQL ran
         run: |
           if grep 'SKIPPED: PostgreSQL' "$RUNNER_TEMP/tests.log"; then exit 1; fi
+      - run: tests/upgrade/run
 
   simulation:
     name: New seeds of the simulation
