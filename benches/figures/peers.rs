@@ -12,8 +12,9 @@ pub(crate) async fn delayed(results: &mut Results) -> Result<(), Failure> {
     let server = start_server(results).await;
     let link = DelayedLink::to(&server, ROUND_TRIP)?;
     let libraries = suite::run(&available(results).await, &link.url, results).await;
-    let versions: Vec<_> =
-        libraries.iter().map(|library| format!("{} {}", library.name, library.version)).collect();
+    // The results name the commit of leasehold.
+    let peers = libraries.iter().filter(|library| library.name != "leasehold");
+    let versions: Vec<_> = peers.map(|peer| format!("{} {}", peer.name, peer.version)).collect();
     results.phrase("versions", versions.join(", "));
     results.plots.push(throughput_plot(&libraries, "Over the delayed link"));
     results.plots.push(gap_plot(&libraries, "Over the delayed link"));

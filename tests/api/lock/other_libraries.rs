@@ -1,4 +1,4 @@
-//! Sharing a lock with `SET NX` clients, and with a stand-in for Redisson's waiters. The `compat` tests use Redisson itself.
+//! Sharing a lock with `SET NX` clients, and with a stand-in for Redisson's waiters. The `system` tests use Redisson itself.
 
 use std::time::Duration;
 

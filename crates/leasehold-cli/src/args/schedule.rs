@@ -61,6 +61,8 @@ pub(crate) struct SlotOptions {
     ///
     /// Periods are counted from 1970 in UTC on the server's clock, so use --cron for a job that starts at a time of
     /// day. [default: always run]
+    ///
+    /// The two options use different slots. To change from one to the other, change all machines between two runs.
     #[arg(long, value_name = "TIME", value_parser = parse_period, group = "occasion", help_heading = HEADING)]
     pub(crate) once_per: Option<Period>,
 

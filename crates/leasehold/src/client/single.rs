@@ -134,7 +134,8 @@ impl Client {
     /// the server does not answer in time.
     ///
     /// Only the task that polls a future can drop its work. If you keep such a future and no longer poll it, as after
-    /// `select!` on `&mut future`, drop it before this call.
+    /// `select!` on `&mut future`, drop it before this call. Do not call this from work under a lock, because it would
+    /// wait for that work until the limit.
     ///
     /// On `SIGTERM`, first stop accepting work, then call this with the rest of the grace period.
     ///

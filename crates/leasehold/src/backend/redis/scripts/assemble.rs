@@ -10,8 +10,6 @@
 //!
 //! The assembler does not parse Lua. It relies on indentation to find where functions and blocks end, and
 //! `.ci/lua` checks its output for missing and unused definitions.
-//!
-//! `tests/system/compat/record.rs` includes this file by path, so it must not import from this crate.
 
 use std::collections::BTreeMap;
 
