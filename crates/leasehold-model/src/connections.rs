@@ -38,7 +38,7 @@ pub(crate) struct Connection {
     /// The requests that wait behind a `WAIT`.
     pub(crate) input: VecDeque<Vec<Bytes>>,
     pub(crate) waiting: Option<Waiting>,
-    /// The replication offset after this client's last command, which includes the writes of other clients.
+    /// The replication offset after this client's last write, which includes the writes of other clients.
     pub(crate) written_offset: u64,
     /// The client that receives this client's invalidations. Tracking always has the options `OPTIN` and `NOLOOP`.
     pub(crate) redirect: Option<ClientId>,

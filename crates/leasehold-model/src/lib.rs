@@ -7,6 +7,9 @@
 //! run on the model and on Redis 7.0 with a frozen clock, and their replies, messages and keys must agree. Unlike Redis,
 //! the model expires keys at once, keeps the fields of large hashes in order, and does not forward published messages to
 //! other nodes.
+//!
+//! `WAIT` behaves as from Redis 7.2, where it covers nothing after a command that wrote nothing. Only the comparison
+//! with a real server switches to the behaviour of 7.0.
 
 mod arguments;
 mod cluster;

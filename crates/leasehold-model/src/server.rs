@@ -34,6 +34,10 @@ pub struct Server {
     state: State,
     scripts: Scripts,
     recording: Option<Vec<Step>>,
+    /// The commands that get `NOPERM`.
+    denied: &'static [&'static str],
+    /// `WAIT` covers the writes before the client's last command of any kind, as up to Redis 7.0.
+    pub(crate) wait_covers_reads: bool,
 }
 
 impl Server {
@@ -55,7 +59,7 @@ impl Server {
             replication: Replication::default(),
         };
         let scripts = Scripts::new().unwrap_or_else(|error| panic!("cannot start Lua: {error}"));
-        Self { state, scripts, recording: None }
+        Self { state, scripts, recording: None, denied: &[], wait_covers_reads: false }
     }
 
     /// Starts to record the time, the connections and the requests, as a program for
@@ -149,6 +153,16 @@ impl Server {
     /// Sets whether the server is loading its data, and refuses most commands with `LOADING`.
     pub fn set_loading(&mut self, is_loading: bool) {
         self.state.is_loading = is_loading;
+    }
+
+    /// Sets the commands that clients may not run. Their names must be in upper case.
+    pub fn set_denied(&mut self, commands: &'static [&'static str]) {
+        self.denied = commands;
+    }
+
+    /// Replaces the text of `INFO replication`, as a hosted service that hides its replicas does. `None` restores it.
+    pub fn set_replication_info(&mut self, text: Option<&str>) {
+        self.state.replication.fixed_info = text.map(str::to_owned);
     }
 
     /// Returns the kind of server, and its view of the deployment.
@@ -263,13 +277,16 @@ impl Server {
             connection.is_asking = false;
             connection.is_caching = is_caching && name == "CLIENT";
             let caller = Caller { id, is_asking, is_caching, has_written: false };
+            let offset_before = self.state.replication.offset;
             let outcome = self.execute(caller, &name, arguments);
             if let Some(reply) = outcome.unwrap_or_else(|error| Some(Reply::Error(error))) {
                 self.state.connections.send(id, reply);
             }
             self.state.commit(Some(id));
-            if let Some(connection) =
-                self.state.connections.open.get_mut(&id).filter(|open| open.waiting.is_none())
+            let has_written = self.state.replication.offset != offset_before;
+            if (has_written || self.wait_covers_reads)
+                && let Some(connection) =
+                    self.state.connections.open.get_mut(&id).filter(|open| open.waiting.is_none())
             {
                 connection.written_offset = self.state.replication.offset;
             }
@@ -282,6 +299,10 @@ impl Server {
         let Some(connection) = state.connections.open.get_mut(&caller.id) else { return Ok(None) };
         let unknown = || format!("ERR unknown command '{name}', with args beginning with: ");
         let reply = match (name, arguments) {
+            _ if self.denied.contains(&name) => {
+                let name = name.to_lowercase();
+                return Err(format!("NOPERM this user has no permissions to run the '{name}' command"));
+            }
             _ if state.is_loading && !ALLOWED_WHILE_LOADING.contains(&name) => {
                 return Err("LOADING Redis is loading the dataset in memory".into());
             }

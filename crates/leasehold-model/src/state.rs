@@ -127,9 +127,14 @@ impl State {
 
     /// Returns the text of a section of `INFO`, whose name is in upper case.
     pub(crate) fn info(&self, section: &str) -> String {
-        if section != "SERVER" {
-            return String::new();
+        match section {
+            "SERVER" => self.server_info(),
+            "REPLICATION" => self.replication.info(),
+            _ => String::new(),
         }
+    }
+
+    fn server_info(&self) -> String {
         let mode = match self.mode {
             Mode::Standalone => "standalone",
             Mode::Cluster(_) => "cluster",

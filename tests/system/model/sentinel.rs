@@ -31,7 +31,7 @@ async fn sentinel_replies_agree() {
     let sentinel = &group.sentinels()[0];
     let name = sentinel.admin().await.call(&["SENTINEL", "MASTERS"]).await.array()[0].texts()[1].clone();
     let primary = group.nodes()[0].address().into();
-    let monitored = Monitored { name: name.clone(), primary, epoch: 0, down_after: 60_000 };
+    let monitored = Monitored { name: name.clone(), primary, down_after: 60_000, ..Monitored::default() };
     let mut pair = Pair::new(sentinel, None, Mode::Sentinel(Some(monitored))).await;
     let mut seen = Seen::default();
     pair.connect([1]).await;

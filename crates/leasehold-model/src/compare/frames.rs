@@ -3,6 +3,7 @@
 use leasehold_testkit::Reply;
 
 use crate::Output;
+use crate::commands::bulk;
 
 pub(super) fn agree(model: &[Output], real: &[Output]) -> bool {
     model.len() == real.len()
@@ -47,9 +48,13 @@ pub(super) fn without_node_ids(slots: &Reply) -> Reply {
 
 /// Keeps what the model also reports of a reply to `SENTINEL MASTER`.
 pub(super) fn modeled_fields(primary: &Reply) -> Reply {
-    let names = ["name", "ip", "port", "down-after-milliseconds", "config-epoch"];
-    let fields = primary.array();
-    Reply::Array(
-        fields.chunks(2).filter(|pair| names.contains(&&*pair[0].text())).flatten().cloned().collect(),
-    )
+    let modeled = |pair: &[Reply]| match &*pair[0].text() {
+        "name" | "ip" | "port" | "flags" | "down-after-milliseconds" | "config-epoch" | "num-slaves" => {
+            pair.to_vec()
+        }
+        // The value depends on real time.
+        "last-ok-ping-reply" => vec![pair[0].clone(), bulk("0")],
+        _ => Vec::new(),
+    };
+    Reply::Array(primary.array().chunks(2).flat_map(modeled).collect())
 }

@@ -42,6 +42,7 @@ impl<'a> Pair<'a> {
         // Scripts store the run ID in keys.
         let run_id = info.lines().find_map(|line| line.strip_prefix("run_id:")).unwrap_or_default();
         let mut model = Server::new(run_id, mode);
+        model.wait_covers_reads = true;
         model.set_time(START);
         clock.inspect(|clock| clock.freeze(START));
         let (links, real_ids, subscribers) = Default::default();

@@ -161,6 +161,8 @@ impl Deployment {
                 primary,
                 epoch: self.epoch,
                 down_after,
+                replicas: 1,
+                ..Monitored::default()
             }));
         } else if self.layout != Layout::Cluster {
             return Mode::Standalone;

@@ -19,6 +19,8 @@ pub(in crate::simulation) struct Machine {
     pub(super) server: Option<Server>,
     /// The machine whose changes this one receives.
     pub(super) primary: Option<usize>,
+    /// For a Sentinel: since when its pings have not reached the primary that it names.
+    pub(super) pings_fail_since: Option<Duration>,
     /// The server does nothing before this time.
     pub(super) busy_until: Duration,
     /// The server is stopped, but its machine still accepts packets.
@@ -45,6 +47,7 @@ impl Machine {
             address,
             server: None,
             primary: None,
+            pings_fail_since: None,
             busy_until: Duration::ZERO,
             is_frozen: false,
             refuses_logins: false,

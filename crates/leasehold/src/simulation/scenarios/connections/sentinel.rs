@@ -13,7 +13,9 @@ fn report(f: &Fixture, sentinels: Range<usize>, primary: usize, epoch: u64) {
     for sentinel in sentinels {
         let name = "main".to_owned();
         let primary = SERVERS[primary].to_owned();
-        let mode = Mode::Sentinel(Some(Monitored { name, primary, epoch, down_after: 1_000 }));
+        let monitored =
+            Monitored { name, primary, epoch, down_after: 1_000, replicas: 1, ..Monitored::default() };
+        let mode = Mode::Sentinel(Some(monitored));
         f.server(sentinel, |server| server.set_mode(mode));
     }
 }

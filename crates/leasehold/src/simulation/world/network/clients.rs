@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold_model::{Bytes, ClientId};
 use tokio::sync::mpsc;
 
-use super::{ClientHost, Host, Inbound, Lane, Network, Packet, Socket, separates};
+use super::{ClientHost, Host, Inbound, Lane, Network, Packet, Socket};
 use crate::backend::transport::Answer;
 use crate::simulation::world::{PushFault, RequestFault};
 
@@ -23,7 +23,7 @@ impl Network {
         &mut self.clients[index]
     }
 
-    fn machine_at(&self, address: &str) -> usize {
+    pub(super) fn machine_at(&self, address: &str) -> usize {
         self.machines.iter().position(|machine| machine.address == address).expect("a known address")
     }
 
@@ -34,7 +34,7 @@ impl Network {
         self.probes += 1;
         let index = self.machine_at(address);
         let server = Host::Server(index);
-        if separates(&self.partitions, host, server) || separates(&self.lossy_partitions, host, server) {
+        if self.is_cut(host, server) {
             return None;
         }
         let answer = if self.machines[index].server.is_some() { Answer::Accepted } else { Answer::Refused };

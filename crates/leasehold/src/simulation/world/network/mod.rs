@@ -6,6 +6,7 @@
 mod clients;
 mod describe;
 mod packet_loss;
+mod pings;
 mod servers;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -203,6 +204,11 @@ impl Network {
         })
     }
 
+    /// Returns `true` if a partition of either kind lies between two hosts.
+    fn is_cut(&self, from: Host, to: Host) -> bool {
+        separates(&self.partitions, from, to) || separates(&self.lossy_partitions, from, to)
+    }
+
     fn distance(&self, from: Host, to: Host) -> Duration {
         let distance = self.distances.iter().find(|(host, _)| [from, to].contains(host));
         distance.map_or(Duration::ZERO, |(_, distance)| *distance)
@@ -227,6 +233,7 @@ impl Network {
     fn deliver_due(&mut self) -> Option<Instant> {
         let now = self.now();
         for index in 0..self.machines.len() {
+            self.follow_pings(index);
             if self.machines[index].next_deadline().is_some_and(|deadline| deadline <= now) {
                 self.with_server(index, |_| ());
             }
@@ -320,6 +327,9 @@ impl Network {
                 Reply::Simple("OK".into())
             };
             return self.reply(id, Inbound::Frame(reply));
+        }
+        if command[0] == b"SENTINEL" {
+            self.report_pings(index);
         }
         let now = self.now();
         self.machines[index].spend_time_on(&command, now);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold_model::{Change, Mode, Output, Server};
 
-use super::{Inbound, Lane, Network, Packet};
+use super::{Host, Inbound, Lane, Network, Packet};
 use crate::simulation::world::machine::{ADMIN, Machine};
 
 impl Network {
@@ -73,7 +73,13 @@ impl Network {
 
     /// Makes a server a replica, which receives a snapshot, or a primary. Changes that are in transit to it are lost.
     pub(in crate::simulation) fn set_primary(&mut self, index: usize, primary: Option<usize>) {
-        self.acknowledge(index, None);
+        // A primary does not notice that a replica has left from behind a partition.
+        if self.machines[index]
+            .primary
+            .is_some_and(|old| !self.is_cut(Host::Server(index), Host::Server(old)))
+        {
+            self.acknowledge(index, None);
+        }
         self.lanes.retain(|lane, _| ![Lane::ToReplica(index), Lane::FromReplica(index)].contains(lane));
         self.with_server(index, |server| server.set_replica(primary.is_some()));
         let snapshot = primary.and_then(|primary| self.with_server(primary, |server| server.snapshot()));
