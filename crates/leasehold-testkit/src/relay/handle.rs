@@ -1,5 +1,6 @@
 //! The handle through which a test controls a relay.
 
+use std::fmt;
 use std::net::SocketAddr;
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
@@ -79,6 +80,12 @@ impl Relay {
     #[must_use]
     pub fn address(&self) -> String {
         self.address.to_string()
+    }
+
+    /// Returns the relay's port.
+    #[must_use]
+    pub const fn port(&self) -> u16 {
+        self.address.port()
     }
 
     /// Closes all open connections. The relay still accepts new ones.
@@ -172,6 +179,12 @@ impl Relay {
             .get(nth)
             .unwrap_or_else(|| panic!("no connection {nth}; only {} were accepted", conns.len()))
             .clone()
+    }
+}
+
+impl fmt::Debug for Relay {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "relay at {}", self.address)
     }
 }
 

@@ -16,7 +16,7 @@ pub struct Replicated {
 /// Configures a [`Replicated`]. Created by [`Replicated::builder`].
 #[derive(Debug)]
 pub struct ReplicatedBuilder {
-    base: Builder,
+    pub(super) base: Builder,
     replicas: usize,
     replicas_behind: Option<Duration>,
 }

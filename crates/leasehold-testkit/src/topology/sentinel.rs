@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::nodes::{query, replicates, run, wait_until};
+use crate::relay::Relay;
 use crate::reply::Reply;
 use crate::server::Server;
 
@@ -11,6 +12,7 @@ use crate::server::Server;
 pub struct Sentinel {
     pub(super) sentinels: Vec<Server>,
     pub(crate) nodes: Vec<Server>,
+    pub(super) relay: Option<Relay>,
 }
 
 impl Sentinel {
@@ -56,6 +58,19 @@ impl Sentinel {
         &self.nodes
     }
 
+    /// Returns the relay in front of the first primary, if the group was started
+    /// [with one](super::SentinelBuilder::relayed).
+    #[must_use]
+    pub const fn relay(&self) -> Option<&Relay> {
+        self.relay.as_ref()
+    }
+
+    /// Returns the port under which the Sentinels know `node`.
+    fn announced_port(&self, node: &Server) -> String {
+        let relay = self.relay.as_ref().filter(|_| *node == self.nodes[0]);
+        relay.map_or_else(|| node.port(), Relay::port).to_string()
+    }
+
     /// Returns the primary according to the running Sentinel with the newest configuration.
     ///
     /// # Panics
@@ -67,10 +82,10 @@ impl Sentinel {
             let Some(state) = query(sentinel, &["SENTINEL", "MASTER", Self::SERVICE]).await else { continue };
             let epoch = fields(&state).get("config-epoch").and_then(|epoch| epoch.parse::<u64>().ok());
             let address = query(sentinel, &["SENTINEL", "GET-MASTER-ADDR-BY-NAME", Self::SERVICE]).await;
-            newest = newest.max(address.map(|address| (epoch, address.texts().join(":"))));
+            newest = newest.max(address.and_then(|address| Some((epoch, address.texts().pop()?))));
         }
         let node =
-            newest.and_then(|(_, address)| self.nodes.iter().find(|node| node.plain_address() == address));
+            newest.and_then(|(_, port)| self.nodes.iter().find(|node| self.announced_port(node) == port));
         node.unwrap_or_else(|| panic!("no Sentinel names a known primary"))
     }
 
@@ -149,7 +164,7 @@ impl Sentinel {
         let primary = self.primary().await;
         let replicas = self.nodes.iter().filter(|node| node.is_running() && *node != primary).count();
         let sentinels: Vec<_> = self.sentinels.iter().filter(|sentinel| sentinel.is_running()).collect();
-        let port = primary.port().to_string();
+        let port = self.announced_port(primary);
         let has = |entry: &Reply, expected: &[(&str, &str)]| {
             let fields = fields(entry);
             expected.iter().all(|(name, value)| fields.get(*name).is_some_and(|found| found == value))
