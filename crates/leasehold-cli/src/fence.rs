@@ -12,7 +12,7 @@ use crate::args::{FenceCommand, TokenArg};
 use crate::connect::{self, RawConnection};
 use crate::exit::{self, ExitResult, Failure};
 use crate::name::{Reading, readings};
-use crate::settings::Settings;
+use crate::settings::{Acknowledgement, Settings};
 use crate::text::print_line;
 
 /// How long a counter written by `fence raise` is kept if no token is issued. The lock's clients may use
@@ -52,14 +52,22 @@ async fn show(settings: &Settings, typed: &str) -> Result<Option<u64>, Failure> 
 
 /// Raises the counter of every reading of the name, and returns that of the literal one. An idle lock has no key that
 /// could show which one is meant, and a higher token is always safe.
-async fn raise(settings: &Settings, typed: &str, at_least: &TokenArg) -> Result<Option<u64>, Failure> {
+async fn raise(
+    settings: &Settings,
+    typed: &str,
+    at_least: &TokenArg,
+) -> Result<Option<u64>, Failure> {
     let mut keys = Vec::new();
     let mut counters = Vec::new();
     for Reading { name, .. } in readings(&settings.prefix, typed) {
         let key = format!("{}{name}", settings.prefix);
-        let (counter, connection) =
-            on_owner(settings, async |issuer| issuer.raise(&key, at_least.sequence).await).await?;
-        wait_for_replicas(&connection, settings.replicas).await?;
+        let (counter, connection) = on_owner(settings, async |issuer| {
+            issuer.raise(&key, at_least.sequence).await
+        })
+        .await?;
+        if let Acknowledgement::Strict(count) = settings.acknowledgement {
+            wait_for_replicas(&connection, count).await?;
+        }
         if counter > at_least.sequence {
             info!("the counter of {key} is already higher, and was not changed");
         } else if name != typed {
@@ -69,9 +77,13 @@ async fn raise(settings: &Settings, typed: &str, at_least: &TokenArg) -> Result<
         counters.push(counter);
     }
     if let Some(resource) = &at_least.key
-        && !readings("", resource).iter().any(|reading| keys.contains(&reading.name))
+        && !readings("", resource)
+            .iter()
+            .any(|reading| keys.contains(&reading.name))
     {
-        warn!("the token is for {resource}, whose counter was not raised; use that name without --prefix");
+        warn!(
+            "the token is for {resource}, whose counter was not raised; use that name without --prefix"
+        );
     }
     Ok(counters.first().copied())
 }
@@ -89,16 +101,25 @@ async fn on_owner<T>(
         let issuer = Issuer::new(connection.client())
             .timeout(connect::raw_timeout(settings))
             .keep_counters(KEEP_RAISED);
-        let issuer = if settings.redisson { issuer.redisson() } else { issuer };
+        let issuer = if settings.redisson {
+            issuer.redisson()
+        } else {
+            issuer
+        };
         match operation(&issuer).await {
             Ok(result) => Ok(Some((result, connection))),
             Err(IssueError::Server(error)) if is_redirection(error.details()) => Ok(None),
             Err(error) => Err(Failure::from(error)),
         }
     };
-    let mut attempts = primaries.iter().map(attempt).collect::<FuturesUnordered<_>>();
-    let mut failure =
-        Failure::new(exit::UNAVAILABLE, "the counter's slot is being migrated; try again later");
+    let mut attempts = primaries
+        .iter()
+        .map(attempt)
+        .collect::<FuturesUnordered<_>>();
+    let mut failure = Failure::new(
+        exit::UNAVAILABLE,
+        "the counter's slot is being migrated; try again later",
+    );
     while let Some(outcome) = attempts.next().await {
         match outcome {
             Ok(Some(done)) => return Ok(done),
@@ -120,10 +141,15 @@ async fn wait_for_replicas(connection: &RawConnection, required: u32) -> Result<
     if required == 0 {
         return Ok(());
     }
-    let count = connection.call(&["WAIT", &required.to_string(), WAIT_MS]).await?.as_u64().unwrap_or(0);
+    let count = connection
+        .call(&["WAIT", &required.to_string(), WAIT_MS])
+        .await?
+        .as_u64()
+        .unwrap_or(0);
     if count < u64::from(required) {
-        let text =
-            format!("{count} of {required} replicas acknowledged the counter; a failover can lower it again");
+        let text = format!(
+            "{count} of {required} replicas acknowledged the counter; a failover can lower it again"
+        );
         return Err(Failure::new(exit::UNAVAILABLE, text));
     }
     Ok(())

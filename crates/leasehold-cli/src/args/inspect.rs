@@ -305,9 +305,10 @@ pub(crate) enum FenceCommand {
 /// limit. It also acquires a test lock. Redis 6.0 and 6.2 pass with a warning, because their scripts can write despite
 /// min-replicas-to-write.
 ///
-/// The command reports the topology. It compares the number of replicas with --replicas, and the time to detect a
-/// failure with --ttl. With --replicas, it also checks that restarts and replica lag cannot lose a lock, and estimates
-/// the pause after a crash.
+/// The command reports the topology, and compares the time to detect a failure with --ttl. It writes a temporary key to
+/// find out how many replicas acknowledge it, and how fast. If locks wait for replicas, it checks that --ttl outlasts
+/// the failure of one, and that restarts and replica lag cannot lose a lock. The check `guarantee` says under which
+/// conditions a failover gives no second holder. With --replicas N, the command also estimates the pause after a crash.
 ///
 /// In a cluster, the command checks every shard, and also looks for unfinished migrations of hash slots. With --json,
 /// the field `shard` has the shard's address.
@@ -320,7 +321,7 @@ pub(crate) enum FenceCommand {
     ("Also check that a job with a lease of 2 minutes survives a failover", "leasehold doctor --ttl 2m"),
 ]))]
 pub(crate) struct Doctor {
-    /// The lease to compare with the time of a failover [default: 30s]
+    /// The lease that must outlast a failure [default: 30s]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_TTL", hide_env_values = true)]
     pub(crate) ttl: Option<Duration>,
 

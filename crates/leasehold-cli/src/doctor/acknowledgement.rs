@@ -2,18 +2,24 @@
 
 use super::finding::Finding;
 use super::server_info::{Replica, ServerInfo};
+use crate::settings::Acknowledgement;
 
 /// A replica reports its position once a second, and the primary rounds the lag.
 const MAX_LAG_SECONDS: u64 = 2;
 
-pub(super) fn check(primary: &ServerInfo) -> Vec<Finding> {
+pub(super) fn check(primary: &ServerInfo, acknowledgement: Acknowledgement) -> Vec<Finding> {
+    let is_in_use = match acknowledgement {
+        Acknowledgement::Automatic => primary.replica_count() > 0,
+        Acknowledgement::Off => false,
+        Acknowledgement::Strict(_) => true,
+    };
     // Kvrocks has other settings, and counts the lag in writes.
-    if primary.is_kvrocks() {
+    if !is_in_use || primary.is_kvrocks() {
         return Vec::new();
     }
-    let mut findings = vec![primary_restart(primary)];
+    let mut findings = vec![primary_restart(primary, acknowledgement)];
     for replica in &primary.replicas {
-        findings.push(replica_restart(replica));
+        findings.push(replica_restart(replica, acknowledgement));
         findings.extend(replica_lag(replica));
     }
     findings
@@ -29,20 +35,29 @@ fn data_loss(server: &ServerInfo) -> Option<&'static str> {
     }
 }
 
-fn primary_restart(primary: &ServerInfo) -> Finding {
+/// By default, the risk of a power failure is stated without a warning, as in the check of persistence.
+fn is_loss_acceptable(server: &ServerInfo, acknowledgement: Acknowledgement) -> bool {
+    server.has_append_only_file() && !acknowledgement.is_strict()
+}
+
+fn primary_restart(primary: &ServerInfo, acknowledgement: Acknowledgement) -> Finding {
     const WHAT: &str = "restart";
     let Some(loss) = data_loss(primary) else {
         return Finding::ok(WHAT, "the primary restarts with all its writes");
     };
+    let found = format!("the primary {loss}");
+    if is_loss_acceptable(primary, acknowledgement) {
+        return Finding::ok(WHAT, found);
+    }
     Finding::warn(
         WHAT,
-        format!("the primary {loss}"),
+        found,
         "its replicas then drop acknowledged locks too: set appendonly yes and appendfsync always, or restart it \
          only after a failover",
     )
 }
 
-fn replica_restart(Replica { address, server, .. }: &Replica) -> Finding {
+fn replica_restart(Replica { address, server, .. }: &Replica, acknowledgement: Acknowledgement) -> Finding {
     const WHAT: &str = "its restart";
     const ADVICE: &str = "acknowledged locks are lost if it is promoted before it has synchronised again: set \
         appendonly yes and appendfsync always, or prevent its promotion until then";
@@ -56,6 +71,9 @@ fn replica_restart(Replica { address, server, .. }: &Replica) -> Finding {
     match data_loss(server) {
         _ if is_never_promoted => Finding::ok(WHAT, format!("{address} is never promoted")),
         None => Finding::ok(WHAT, format!("{address} restarts with its data")),
+        Some(loss) if is_loss_acceptable(server, acknowledgement) => {
+            Finding::ok(WHAT, format!("{address} {loss}"))
+        }
         Some(loss) => Finding::warn(WHAT, format!("{address} {loss}"), ADVICE),
     }
 }

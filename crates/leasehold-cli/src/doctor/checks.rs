@@ -12,8 +12,7 @@ const LOCAL_TOLERANCE_MS: f64 = 1_000.0;
 /// The default retention of fence counters. Setting a clock back by more can make tokens decrease.
 const KEEP_COUNTERS_MS: f64 = 60_000.0;
 
-/// Checks a server. `required` replicas must acknowledge each hold.
-pub(super) fn check_all(server_info: &ServerInfo, required: u32) -> Vec<Finding> {
+pub(super) fn check_all(server_info: &ServerInfo) -> Vec<Finding> {
     let mut findings = vec![version(server_info), role(server_info)];
     findings.extend(atomicity(server_info));
     findings.extend([eviction(server_info), persistence(server_info)]);
@@ -22,7 +21,6 @@ pub(super) fn check_all(server_info: &ServerInfo, required: u32) -> Vec<Finding>
         findings.extend(server.as_ref().and_then(|server| server.default_user.check(Some(address))));
     }
     findings.extend(disk(server_info));
-    findings.push(replicas(server_info.online_replicas, required));
     findings.extend(replica_clocks(server_info));
     findings.extend(clock(server_info));
     findings.extend((!server_info.is_kvrocks()).then(|| buffers(server_info)));
@@ -52,7 +50,7 @@ fn version(server_info: &ServerInfo) -> Finding {
         (Some(6), Some(_)) => Finding::warn(
             WHAT,
             found,
-            "locks work, but scripts can write despite min-replicas-to-write: use --replicas, or Redis 7.0 or later",
+            "locks work, but scripts can write despite min-replicas-to-write: use --replicas N, or Redis 7.0 or later",
         ),
         (Some(_), Some(_)) => Finding::ok(WHAT, found),
         _ => Finding::warn(WHAT, found, "unknown version; locks need the features of Redis 6.0"),
@@ -172,28 +170,6 @@ fn disk(server_info: &ServerInfo) -> Option<Finding> {
     })
 }
 
-fn replicas(online: u32, required: u32) -> Finding {
-    const WHAT: &str = "replicas";
-    let found = format!("{online}, and {required} must acknowledge a lock");
-    match (online, required) {
-        (0, 0) => Finding::ok(WHAT, "none, so no failover can lose a lock"),
-        _ if online == required => Finding::ok(WHAT, found),
-        _ if online < required => Finding::fail(
-            WHAT,
-            found,
-            "no lock can be acquired or renewed: restore the missing replicas, or lower --replicas",
-        ),
-        _ => Finding::warn(
-            WHAT,
-            if required == 0 { online.to_string() } else { found },
-            format!(
-                "a failover can lose recently acquired locks: use --replicas {online}, or check fencing tokens in \
-                 your stores"
-            ),
-        ),
-    }
-}
-
 fn replica_clocks(server_info: &ServerInfo) -> Vec<Finding> {
     let mut findings = Vec::new();
     for Replica { address, clock, .. } in &server_info.replicas {
@@ -288,11 +264,6 @@ mod tests {
             (Warn, version(&server_info(&[("redis_version", "6.2.1")], &[]))),
             (Warn, version(&server_info(&[("redis_version", "6.0.16")], &[]))),
             (Fail, version(&server_info(&[("redis_version", "5.0.14")], &[]))),
-            (Ok, replicas(0, 0)),
-            (Ok, replicas(2, 2)),
-            (Warn, replicas(2, 0)),
-            (Warn, replicas(2, 1)),
-            (Fail, replicas(1, 2)),
             (Ok, version(&server_info(&[("redis_version", "7.2.4"), ("valkey_version", "8.1.0")], &[]))),
             (Ok, role(&server_info(&[("role", "master")], &[]))),
             (Ok, role(&server_info(&[("role", "master"), ("cluster_enabled", "1")], &[]))),
@@ -320,7 +291,7 @@ mod tests {
     #[test]
     fn recognises_other_servers() {
         let problems = |info, config| {
-            let findings = check_all(&server_info(info, config), 0).into_iter();
+            let findings = check_all(&server_info(info, config)).into_iter();
             findings
                 .filter(|finding| finding.grade != Grade::Ok)
                 .map(|finding| finding.title())

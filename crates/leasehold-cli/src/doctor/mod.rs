@@ -1,6 +1,7 @@
 //! `doctor`: checks the server for settings that can break locks, and suggests fixes.
 //!
-//! `server_info` queries each primary. `checks` evaluates one server, `acknowledgement` the conditions of `--replicas`,
+//! `server_info` queries each primary, and `test_write` finds the replicas that acknowledge its writes. `checks`
+//! evaluates one server, `replication` the wait for its replicas, `acknowledgement` the conditions on restarts and lag,
 //! `topology` what is specific to Sentinel and clusters, `migrations` a cluster's open slot migrations, and
 //! `default_user` the permissions with which a server replays its append-only file. A final check acquires and releases
 //! a lock, which proves that the credentials and permissions are sufficient.
@@ -10,7 +11,9 @@ mod checks;
 mod default_user;
 mod finding;
 mod migrations;
+mod replication;
 mod server_info;
+mod test_write;
 mod topology;
 
 use std::time::Duration;
@@ -21,7 +24,8 @@ use leasehold::{Outcome, Topology};
 use tokio::time::Instant;
 
 use self::finding::{Finding, Grade};
-use self::server_info::{ServerInfo, sentinel_detection_time};
+use self::replication::Witnesses;
+use self::server_info::{SentinelInfo, ServerInfo};
 use crate::args::Doctor;
 use crate::connect;
 use crate::exit::{self, ExitResult, Failure};
@@ -69,28 +73,35 @@ fn print(findings: &[Finding], as_json: bool) -> Result<(), Failure> {
 async fn check_servers(settings: &Settings, lease: Duration) -> Result<Vec<Finding>, Failure> {
     let (topology, primaries) = connect::discover(settings).await?;
     let mut findings = Vec::from_iter(topology::describe(topology, &primaries));
-    let queried = join_all(primaries.iter().map(|primary| ServerInfo::query(settings, primary))).await;
+    let sentinels = SentinelInfo::query(settings).await.unwrap_or_default();
+    let witnesses = match topology {
+        Topology::Sentinel => Witnesses::Sentinels(sentinels.listed),
+        Topology::Cluster => Witnesses::Primaries(primaries.len()),
+        _ => Witnesses::None,
+    };
+    let check_replication =
+        |primary: &ServerInfo| replication::check(primary, settings.acknowledgement, witnesses, lease);
+    let is_strict = settings.acknowledgement.is_strict();
+    let queried =
+        join_all(primaries.iter().map(|primary| ServerInfo::query(settings, primary, &sentinels))).await;
     let mut clocks = Vec::new();
     for (primary, server_info) in primaries.iter().zip(queried) {
         let shard = (topology == Topology::Cluster).then(|| primary.address().to_owned());
         let checked = match server_info {
             Ok(server_info) => {
                 clocks.extend(server_info.clock);
-                let mut checked = checks::check_all(&server_info, settings.replicas);
-                let is_acknowledged = settings.replicas > 0;
-                if is_acknowledged {
-                    checked.extend(acknowledgement::check(&server_info));
-                }
+                let mut checked = checks::check_all(&server_info);
+                checked.extend(check_replication(&server_info));
+                checked.extend(acknowledgement::check(&server_info, settings.acknowledgement));
                 if topology == Topology::Cluster {
-                    checked.extend(topology::check_shard(&server_info, lease, is_acknowledged));
+                    checked.extend(topology::check_shard(&server_info, lease, is_strict));
                 } else if topology == Topology::Sentinel {
-                    let timeout = sentinel_detection_time(settings).await;
                     checked.extend(topology::check_outage(
                         &server_info,
                         Detector::Sentinel,
-                        timeout,
+                        sentinels.down_after,
                         lease,
-                        is_acknowledged,
+                        is_strict,
                     ));
                 }
                 checked
@@ -102,11 +113,17 @@ async fn check_servers(settings: &Settings, lease: Duration) -> Result<Vec<Findi
                     "this shard cannot be checked until this is fixed",
                 )]
             }
-            Err(_) if topology == Topology::Proxy => vec![Finding::warn(
-                "connection",
-                "the proxy does not report the settings of its servers",
-                "run doctor against each server behind the proxy",
-            )],
+            Err(_) if topology == Topology::Proxy => {
+                let mut checked = vec![Finding::warn(
+                    "connection",
+                    "the proxy does not report the settings of its servers",
+                    "run doctor against each server behind the proxy",
+                )];
+                if let Some(server_info) = ServerInfo::query_without_info(settings, primary).await {
+                    checked.extend(check_replication(&server_info));
+                }
+                checked
+            }
             Err(failure) => return Err(failure),
         };
         findings.extend(checked.into_iter().map(|finding| finding.on_shard(shard.clone())));

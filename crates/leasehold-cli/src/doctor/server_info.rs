@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 use leasehold::ConnectionInfo;
 
 use super::default_user::DefaultUser;
+use super::test_write::TestWrite;
 use crate::connect::{self, RawConnection};
 use crate::exit::Failure;
 use crate::settings::Settings;
@@ -28,9 +29,11 @@ pub(super) struct ServerInfo {
     pub(super) config: HashMap<String, String>,
     /// The server's clock relative to this machine's.
     pub(super) clock: Option<Offset>,
+    /// The replicas that `INFO` lists.
     pub(super) replicas: Vec<Replica>,
-    /// The number of replicas that have finished their first synchronization.
-    pub(super) online_replicas: u32,
+    /// The number of replicas that `INFO`, the cluster or the Sentinels list, including disconnected ones.
+    pub(super) known_replicas: u32,
+    pub(super) test_write: TestWrite,
     /// The reply to `CLUSTER NODES`, if the server is a cluster node and allows that command.
     pub(super) cluster_nodes: Option<String>,
     pub(super) atomic_migration: AtomicMigration,
@@ -65,6 +68,17 @@ pub(super) struct Replica {
     pub(super) server: Option<ServerInfo>,
 }
 
+/// What the Sentinels in the URL report about the primary.
+#[derive(Debug, Default)]
+pub(super) struct SentinelInfo {
+    /// The number of Sentinels in the URL.
+    pub(super) listed: usize,
+    /// The longest `down-after-milliseconds`, or `None` if no Sentinel tells it.
+    pub(super) down_after: Option<Duration>,
+    /// The highest `num-slaves`.
+    replicas: u32,
+}
+
 /// The settings that affect locks. They are requested one at a time, because a server may lack some.
 const SETTINGS: [&str; 11] = [
     "maxmemory-policy",
@@ -81,20 +95,31 @@ const SETTINGS: [&str; 11] = [
 ];
 
 impl ServerInfo {
-    pub(super) async fn query(settings: &Settings, server: &ConnectionInfo) -> Result<Self, Failure> {
+    pub(super) async fn query(
+        settings: &Settings,
+        server: &ConnectionInfo,
+        sentinels: &SentinelInfo,
+    ) -> Result<Self, Failure> {
         let connection = &connect::raw(settings, server).await?;
         let Self { mut info, config, clock, default_user, .. } = Self::read(connection).await?;
         // Only an Active-Active database has this section.
         info.extend(fields(connection, &["INFO", "crdt"]).await.unwrap_or_default());
         let mut replicas = Vec::new();
-        let mut online_replicas = 0;
+        let mut listed = 0;
+        let mut other_links = 0;
         for index in 0.. {
-            let Some(line) = info.get(&format!("slave{index}")) else { break };
+            let Some(line) = info.get(&format!("slave{index}")) else {
+                break;
+            };
             let field = |name| line.split(',').find_map(|part| part.strip_prefix(name)?.strip_prefix('='));
             // Kvrocks lists no state.
             let is_online = field("state").is_none_or(|state| state == "online");
-            online_replicas += u32::from(is_online);
-            let (Some(host), Some(Ok(port))) = (field("ip"), field("port").map(str::parse)) else { continue };
+            // The port is 0 for `redis-cli --replica`, and for the placeholder of a service that hides its replicas.
+            let (Some(host), Some(Ok(port @ 1..))) = (field("ip"), field("port").map(str::parse)) else {
+                other_links += 1;
+                continue;
+            };
+            listed += 1;
             let remote = replica(settings, server, Address::new(host, port)).await;
             let relative =
                 remote.as_ref().and_then(|remote| remote.clock).zip(clock).map(|(remote, primary)| Offset {
@@ -118,17 +143,33 @@ impl ServerInfo {
         }
         let misconfigured =
             connection.call(&["PING"]).await.is_err_and(|failure| failure.text.contains("MISCONF"));
+        // Sentinels copy their list from `INFO`, including the links that are not replicas.
+        let known_to_sentinels = sentinels.replicas.saturating_sub(other_links);
+        let known_to_cluster = cluster_nodes.as_deref().map_or(0, count_replicas);
+        let has_no_links = info.get("connected_slaves").is_some_and(|count| count == "0");
+        let test_write = if has_no_links {
+            TestWrite::Skipped
+        } else {
+            TestWrite::run(settings, connection, listed).await
+        };
         Ok(Self {
             info,
             config,
             clock,
             replicas,
-            online_replicas,
+            known_replicas: listed.max(known_to_sentinels).max(known_to_cluster),
+            test_write,
             cluster_nodes,
             atomic_migration,
             misconfigured,
             default_user,
         })
+    }
+
+    /// Finds out what it can about the replicas of a server that refuses `INFO`.
+    pub(super) async fn query_without_info(settings: &Settings, server: &ConnectionInfo) -> Option<Self> {
+        let connection = connect::raw(settings, server).await.ok()?;
+        Some(Self { test_write: TestWrite::run(settings, &connection, 0).await, ..Self::default() })
     }
 
     /// Reads what is needed from primaries and replicas alike.
@@ -137,7 +178,9 @@ impl ServerInfo {
         let mut config = HashMap::new();
         for name in SETTINGS {
             // Many ACLs and hosting providers deny `CONFIG`.
-            let Ok(reply) = connection.call(&["CONFIG", "GET", name]).await else { break };
+            let Ok(reply) = connection.call(&["CONFIG", "GET", name]).await else {
+                break;
+            };
             if let Some(value) = config_value(reply) {
                 config.insert(name.to_owned(), value);
             }
@@ -154,6 +197,11 @@ impl ServerInfo {
         version(&self.info, "redis_version").is_none_or(|version| ((7, 0)..(8, 6)).contains(&version))
     }
 
+    /// Returns the number of replicas that a failover could promote, whether or not they are up to date.
+    pub(super) fn replica_count(&self) -> u32 {
+        self.known_replicas.max(self.test_write.count())
+    }
+
     pub(super) fn is_kvrocks(&self) -> bool {
         self.info.contains_key("kvrocks_version")
     }
@@ -168,6 +216,37 @@ impl ServerInfo {
 
     pub(super) fn config(&self, name: &str) -> Option<&str> {
         self.config.get(name).map(String::as_str)
+    }
+}
+
+impl SentinelInfo {
+    /// Returns `None` if the URL names no Sentinels.
+    pub(super) async fn query(settings: &Settings) -> Option<Self> {
+        let data_nodes = settings.url().to_fred_config().ok()?;
+        let ServerConfig::Sentinel { hosts, service_name, .. } = &data_nodes.server else {
+            return None;
+        };
+        let ask = async |sentinel: &Address| {
+            let (username, password) = settings.sentinel_login();
+            let server = ServerConfig::Centralized { server: sentinel.clone() };
+            let config =
+                Config { server, username, password, tls: data_nodes.tls.clone(), ..Config::default() };
+            let connection = RawConnection::connect(config, connect::raw_timeout(settings)).await.ok()?;
+            Some(connection.call(&["SENTINEL", "MASTER", service_name]).await.ok()?.into_array())
+        };
+        let replies = join_all(hosts.iter().map(ask)).await;
+        let highest = |name: &str| {
+            let pairs = replies.iter().flatten().flat_map(|fields| fields.chunks_exact(2));
+            pairs
+                .filter(|pair| pair[0].as_str().as_deref() == Some(name))
+                .filter_map(|pair| pair[1].as_u64())
+                .max()
+        };
+        Some(Self {
+            listed: hosts.len(),
+            down_after: highest("down-after-milliseconds").map(Duration::from_millis),
+            replicas: highest("num-slaves").and_then(|count| count.try_into().ok()).unwrap_or(0),
+        })
     }
 }
 
@@ -236,20 +315,15 @@ async fn replica(settings: &Settings, primary: &ConnectionInfo, mut server: Addr
     ServerInfo::read(&RawConnection::connect(config, connect::raw_timeout(settings)).await.ok()?).await.ok()
 }
 
-/// Returns the longest `down-after-milliseconds` of the Sentinels in the URL, or `None` if none of them tells it.
-pub(super) async fn sentinel_detection_time(settings: &Settings) -> Option<Duration> {
-    let data_nodes = settings.url().to_fred_config().ok()?;
-    let ServerConfig::Sentinel { hosts, service_name, .. } = &data_nodes.server else { return None };
-    let ask = async |sentinel: &Address| {
-        let (username, password) = settings.sentinel_login();
-        let server = ServerConfig::Centralized { server: sentinel.clone() };
-        let config = Config { server, username, password, tls: data_nodes.tls.clone(), ..Config::default() };
-        let connection = RawConnection::connect(config, connect::raw_timeout(settings)).await.ok()?;
-        let fields = connection.call(&["SENTINEL", "MASTER", service_name]).await.ok()?.into_array();
-        let is_wanted = |name: &Value| name.as_str().as_deref() == Some("down-after-milliseconds");
-        fields.chunks_exact(2).find(|pair| is_wanted(&pair[0]))?[1].as_u64().map(Duration::from_millis)
+/// Counts the replicas of the node that gave this reply to `CLUSTER NODES`.
+fn count_replicas(nodes: &str) -> u32 {
+    // A line starts with the node's ID, its address, its flags and the ID of its primary.
+    let column = |line, index| str::split(line, ' ').nth(index);
+    let is_myself = |line: &&str| line.split([' ', ',']).any(|word| word == "myself");
+    let Some(id) = nodes.lines().find(is_myself).and_then(|line| column(line, 0)) else {
+        return 0;
     };
-    join_all(hosts.iter().map(ask)).await.into_iter().flatten().max()
+    nodes.lines().map(|line| u32::from(column(line, 3) == Some(id))).sum()
 }
 
 /// Measures the server's clock offset. Keeps the sample with the shortest round trip, which bounds the error.

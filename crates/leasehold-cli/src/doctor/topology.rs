@@ -26,11 +26,11 @@ pub(super) fn describe(topology: Topology, primaries: &[ConnectionInfo]) -> Opti
 }
 
 /// Checks the primary of one shard of a cluster.
-pub(super) fn check_shard(primary: &ServerInfo, lease: Duration, is_acknowledged: bool) -> Vec<Finding> {
+pub(super) fn check_shard(primary: &ServerInfo, lease: Duration, is_strict: bool) -> Vec<Finding> {
     let timeout = primary.config(Detector::Cluster.setting()).and_then(|ms| ms.parse().ok());
     let timeout = timeout.map(Duration::from_millis);
     let mut findings = vec![migrations::check(primary)];
-    findings.extend(check_outage(primary, Detector::Cluster, timeout, lease, is_acknowledged));
+    findings.extend(check_outage(primary, Detector::Cluster, timeout, lease, is_strict));
     if primary.config("cluster-require-full-coverage") == Some("yes") {
         findings.push(Finding::warn(
             "coverage",
@@ -42,26 +42,27 @@ pub(super) fn check_shard(primary: &ServerInfo, lease: Duration, is_acknowledged
 }
 
 /// Checks how long a crash of `primary` stops its locks. `timeout` is the value of the detector's setting.
+/// `is_strict` is whether locks need a fixed number of replicas.
 pub(super) fn check_outage(
     primary: &ServerInfo,
     detector: Detector,
     timeout: Option<Duration>,
     lease: Duration,
-    is_acknowledged: bool,
+    is_strict: bool,
 ) -> Vec<Finding> {
     let sync_delay = primary.config("repl-diskless-sync-delay").and_then(|seconds| seconds.parse().ok());
-    let rejoin = is_acknowledged.then(|| detector.rejoin(sync_delay.map(Duration::from_secs)));
+    let rejoin = is_strict.then(|| detector.rejoin(sync_delay.map(Duration::from_secs)));
     let outage = detector.outage(timeout.unwrap_or_default(), rejoin);
     let mut findings = vec![failover(primary, detector, timeout, outage, lease)];
-    if is_acknowledged {
+    if is_strict {
         findings.extend(pause(primary, outage));
     }
     findings
 }
 
-/// States the price of acknowledgement: the outage lasts until the old primary is the replica that the new one lacks.
+/// States the price of a strict count: the outage lasts until the old primary is the replica that the new one lacks.
 fn pause(primary: &ServerInfo, outage: Duration) -> Option<Finding> {
-    (primary.online_replicas > 0).then(|| {
+    (primary.replica_count() > 0).then(|| {
         Finding::warn(
             "pause",
             format!(
@@ -83,7 +84,7 @@ fn failover(
 ) -> Finding {
     const WHAT: &str = "failover";
     let setting = detector.setting();
-    if primary.online_replicas == 0 {
+    if primary.replica_count() == 0 {
         return Finding::warn(
             WHAT,
             "impossible without a replica",
@@ -142,13 +143,13 @@ mod tests {
 
     #[test]
     fn advises_a_lease_that_outlasts_a_failover() {
-        let primary = ServerInfo { online_replicas: 1, ..ServerInfo::default() };
-        let sentinel = |primary: &ServerInfo, timeout, lease, is_acknowledged| {
-            check_outage(primary, Detector::Sentinel, timeout, lease, is_acknowledged)
+        let primary = ServerInfo { known_replicas: 1, ..ServerInfo::default() };
+        let sentinel = |primary: &ServerInfo, timeout, lease, is_strict| {
+            check_outage(primary, Detector::Sentinel, timeout, lease, is_strict)
         };
-        let check = |seconds, lease, is_acknowledged| {
+        let check = |seconds, lease, is_strict| {
             let detection = Some(Duration::from_secs(seconds));
-            sentinel(&primary, detection, Duration::from_secs(lease), is_acknowledged).remove(0)
+            sentinel(&primary, detection, Duration::from_secs(lease), is_strict).remove(0)
         };
         assert!(check(30, 95, false).advice.unwrap().ends_with("--ttl 96s"));
         assert_eq!(check(30, 96, false).grade, Grade::Ok);

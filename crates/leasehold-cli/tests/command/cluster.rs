@@ -171,11 +171,19 @@ async fn doctor_checks_each_shard() {
     let text = command(&cluster, &["doctor", "--ttl", "5s"]).await;
     assert_eq!(text.code, Some(0), "{text:?}");
     let header = format!("\nshard {}\n", other.address());
-    for expected in
-        [&*header, "use --replicas 1", "lower cluster-node-timeout, or use --ttl 15s", "ok    test lock"]
-    {
+    for expected in [
+        &*header,
+        "guarantee      a failover gives no",
+        "lower cluster-node-timeout, or use --ttl 15s",
+        "ok    test lock",
+    ] {
         assert!(text.out.contains(expected), "{expected}: {text:?}");
     }
+
+    // Only the cluster still lists a replica that is cut off.
+    cluster.replicas_of(other).await[0].cut_replication().await;
+    let cut_off = command(&cluster, &["doctor", "--json"]).await;
+    assert_eq!(cut_off.finding("replicas", Some(other)), "warn: 0 of 1 acknowledged a test write");
 }
 
 /// With the default node timeout, the library needs a lease of 49 s.
