@@ -50,6 +50,10 @@ impl Rng {
         Self(Mutex::new(self.0.lock().fork()))
     }
 
+    pub(crate) fn shuffle<T>(&self, items: &mut [T]) {
+        self.0.lock().shuffle(items);
+    }
+
     /// Returns a uniformly distributed duration below `limit`, or zero if `limit` is zero.
     pub(crate) fn below(&self, limit: Duration) -> Duration {
         Duration::from_micros(self.0.lock().u64(..micros(limit).max(1)))

@@ -14,7 +14,7 @@ use crate::backend::{Connector, Endpoint, Environment, NodeConfig, Quorum, Route
 use crate::backend::{MEMORY_ADDRESS, Memory, MemoryConnection};
 use crate::base::{Background, Moment};
 use crate::engine::{Driver, Settings, ensure_runtime};
-use crate::types::{Ack, Error, ErrorKind, Phase, Topology};
+use crate::types::{Ack, AckPolicy, Error, ErrorKind, Phase, Topology};
 
 impl ClientBuilder {
     /// Connects to the server. Must be called within a tokio runtime.
@@ -111,7 +111,7 @@ impl ClientBuilder {
     #[cfg(feature = "memory")]
     fn join(&self, store: Memory) -> Result<(Connector, Arc<MemoryConnection>), Error> {
         self.validate().map_err(Error::invalid)?;
-        self.ack.map(|ack| ack.check(self.options.defaults.lease)).transpose().map_err(Error::invalid)?;
+        AckPolicy::new(self.ack, self.options.defaults.lease).map_err(Error::invalid)?;
         let connector =
             self.connector(Environment::around(Background::following_caller().map_err(no_thread)?));
         let Connector { client, pushes, background, .. } = &connector;
@@ -125,9 +125,10 @@ impl ClientBuilder {
     fn take_endpoint(&mut self) -> Result<Endpoint, Error> {
         let endpoint = self.take_endpoints()?.remove(0);
         endpoint.route.check().map_err(Error::invalid)?;
-        let ack = self.ack.or(endpoint.route.replicas.map(Ack::replicas));
-        let checked = ack.map(|ack| ack.check(self.options.defaults.lease));
-        self.options.node.ack = checked.transpose().map_err(Error::invalid)?;
+        let from_url =
+            endpoint.route.replicas.map(|count| if count == 0 { Ack::none() } else { Ack::replicas(count) });
+        let policy = AckPolicy::new(self.ack.or(from_url), self.options.defaults.lease);
+        self.options.node.ack = policy.map_err(Error::invalid)?;
         Ok(endpoint)
     }
 
@@ -158,9 +159,11 @@ impl ClientBuilder<QuorumClient> {
     pub(crate) async fn connect_in(mut self, environment: Environment) -> Result<QuorumClient, Error> {
         let endpoints = self.take_endpoints()?;
         let is_routed = |route: &Route| {
-            route.topology() != Topology::Auto || route.replicas.is_some() || route.check().is_err()
+            route.topology() != Topology::Auto
+                || route.replicas.is_some_and(|count| count > 0)
+                || route.check().is_err()
         };
-        if self.ack.is_some()
+        if self.ack.is_some_and(|ack| !ack.is_off)
             || self.map_address.is_some()
             || endpoints.iter().any(|server| is_routed(&server.route))
         {

@@ -59,14 +59,10 @@ impl<C> ClientBuilder<C> {
         self
     }
 
-    /// Waits for replicas before an acquisition returns or a renewal counts. Default: off. See [`Ack`] for an example.
+    /// Sets which replicas must have a hold before an acquisition returns or a renewal counts, overriding the URL's
+    /// `replicas`. Default: those that the primary has. [`Ack`] explains the choices.
     ///
-    /// Under the conditions that [`Ack`] lists, a failover then cannot give two holders. In exchange, each acquisition
-    /// takes one more round trip plus one to the replicas. A busy lock also costs another round trip and a `WAIT`, to
-    /// tell it from a missing replica. While a replica is missing, acquisitions fail with
-    /// [`ErrorKind::Unavailable`](crate::ErrorKind::Unavailable) and existing holds expire.
-    ///
-    /// `connect` fails if the server refuses `WAIT` or `WAITAOF`.
+    /// With [`Ack::replicas`] or [`Ack::fsync`], `connect` fails if the server refuses `WAIT` or `WAITAOF`.
     pub fn acknowledge(mut self, ack: Ack) -> Self {
         self.ack = Some(ack);
         self

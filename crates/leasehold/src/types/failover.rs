@@ -14,6 +14,9 @@ const DEMOTION: Duration = Duration::from_secs(12);
 /// The default of `repl-diskless-sync-delay`.
 const SYNC_DELAY: Duration = Duration::from_secs(5);
 
+/// How long the loss of a replica can stop the renewals of a client that counts its replicas.
+pub const LOST_REPLICA_PAUSE: Duration = Duration::from_secs(3);
+
 /// What detects a failed primary and replaces it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Detector {
@@ -43,7 +46,7 @@ impl Detector {
         }
     }
 
-    /// Returns how long the old primary takes to become a replica, which acknowledged locks must wait for.
+    /// Returns how long the old primary takes to become a replica, which a fixed count of replicas must wait for.
     ///
     /// `sync_delay` is the value of `repl-diskless-sync-delay`, if it is known.
     #[must_use]
@@ -55,7 +58,7 @@ impl Detector {
         }
     }
 
-    /// Returns how long a crash of the primary stops its locks. `rejoin` is `None` without replica acknowledgement.
+    /// Returns how long a crash of the primary stops its locks. `rejoin` is `None` without a fixed count of replicas.
     #[must_use]
     pub fn outage(self, timeout: Duration, rejoin: Option<Duration>) -> Duration {
         self.detection(timeout).saturating_add(ELECTION).saturating_add(rejoin.unwrap_or_default())
@@ -80,5 +83,14 @@ impl HeldBy {
             Self::Command => 3,
         });
         Duration::from_secs(lease.as_secs().saturating_add(u64::from(lease.subsec_nanos() > 0)))
+    }
+
+    /// Returns how a warning advises `lease`, after the word "use".
+    pub(crate) fn advice(self, lease: Duration) -> String {
+        let seconds = lease.as_secs();
+        match self {
+            Self::Library => format!("a lease of at least {seconds} s"),
+            Self::Command => format!("--ttl {seconds}s"),
+        }
     }
 }

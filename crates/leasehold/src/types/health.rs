@@ -6,13 +6,15 @@ use super::error::Error;
 
 /// The state of a client and its servers, from [`Client::health`](crate::Client::health).
 ///
-/// It displays as one line, such as `reachable, push working, 3 holds, 0 at risk`.
+/// It displays as one line, such as `reachable, push working, 3 holds, 0 at risk, waits for 1 replica`.
 #[derive(Debug, Clone)]
 #[must_use = "the client may not be ready"]
 pub struct Health {
     pub(crate) reachable: bool,
     pub(crate) error: Option<Error>,
     pub(crate) push: bool,
+    /// `None` if the client waits for no replicas, and knows of none that it should wait for.
+    pub(crate) replicas: Option<u32>,
     pub(crate) holds: usize,
     pub(crate) holds_at_risk: usize,
 }
@@ -35,6 +37,14 @@ impl Health {
     #[must_use]
     pub fn is_push_working(&self) -> bool {
         self.push
+    }
+
+    /// Returns how many replicas the client [waits for](crate::Ack). In a cluster, this is the lowest count of any primary.
+    ///
+    /// By default, the count falls while a replica is missing, and the client stays [ready](Self::is_ready).
+    #[must_use]
+    pub fn replicas(&self) -> u32 {
+        self.replicas.unwrap_or(0)
     }
 
     /// Returns the number of this client's holds.
@@ -66,6 +76,11 @@ impl fmt::Display for Health {
             None => f.write_str("reachable, waiters poll")?,
         }
         let plural = if self.holds == 1 { "" } else { "s" };
-        write!(f, ", {} hold{plural}, {} at risk", self.holds, self.holds_at_risk)
+        write!(f, ", {} hold{plural}, {} at risk", self.holds, self.holds_at_risk)?;
+        match self.replicas {
+            None => Ok(()),
+            Some(1) => f.write_str(", waits for 1 replica"),
+            Some(count) => write!(f, ", waits for {count} replicas"),
+        }
     }
 }

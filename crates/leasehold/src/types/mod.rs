@@ -1,5 +1,6 @@
 //! Public data types and argument limits.
 
+mod ack;
 pub(crate) mod busy;
 pub(crate) mod credentials;
 pub(crate) mod done;
@@ -16,6 +17,8 @@ mod serde;
 pub(crate) mod snapshot;
 mod topology;
 
+pub use ack::Ack;
+pub(crate) use ack::AckPolicy;
 pub use busy::{Busy, ClientHolder, Holder, Remaining};
 pub use credentials::Credentials;
 pub use done::Done;
@@ -26,4 +29,4 @@ pub use inspection::{Contents, Inspection, SeenRedisson, SeenWaiter};
 pub use leader::Leader;
 pub use refused::Refused;
 pub use snapshot::{Evicted, Seen, SeenForeign, SeenHold, SeenShares, StopOutcome};
-pub use topology::{Ack, Topology};
+pub use topology::Topology;

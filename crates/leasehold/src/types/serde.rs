@@ -47,6 +47,7 @@ serialize! {
         ready: health.is_ready(),
         reachable: health.is_reachable(),
         push_working: health.is_push_working(),
+        replicas: health.replicas(),
         holds: health.holds(),
         holds_at_risk: health.holds_at_risk(),
         error: health.error().map(ToString::to_string),

@@ -138,9 +138,15 @@ pub(crate) struct Renew {
 }
 
 impl Renew {
+    const NO_EXTENSION: Duration = Duration::from_millis(1);
+
     /// Returns a renewal that only confirms the hold.
     pub(crate) fn without_extension(keys: &Keys, owner: OwnerId) -> Self {
-        Self { keys: keys.clone(), owner, lease: Duration::from_millis(1), track: false }
+        Self { keys: keys.clone(), owner, lease: Self::NO_EXTENSION, track: false }
+    }
+
+    pub(crate) fn extends(&self) -> bool {
+        self.lease != Self::NO_EXTENSION
     }
 }
 

@@ -12,8 +12,8 @@ pub(crate) struct Capabilities {
     pub(crate) lost_holds_need_release: bool,
     /// The backend is a quorum, on which a failed attempt may leave tombstones for its owner.
     pub(crate) is_quorum: bool,
-    /// How long the replicas may take, if a hold counts only once they have it. The holder in a reply may then never
-    /// get its guard.
+    /// How long the replicas may take, if the user has fixed their count. The holder in a reply may then never get its
+    /// guard.
     pub(crate) ack_timeout: Option<Duration>,
     /// A scan finds every lock even if this many servers fail.
     pub(crate) spare_servers: usize,
@@ -28,6 +28,10 @@ pub(crate) struct ShardStatus {
     /// The server process that replies now, or an earlier one. `None` if it is unknown or there are several; a
     /// grant must then be claimed before it is used.
     pub(crate) run_id: Option<RunId>,
+    /// How many replicas must acknowledge a hold. `None` if the client knows of none that it should wait for.
+    pub(crate) replicas: Option<u32>,
+    /// The counted replicas are late, so the holder in a reply may never get its guard.
+    pub(crate) is_ack_overdue: bool,
     /// The measured round-trip time.
     pub(crate) round_trip: Duration,
     /// When the latest script call that has succeeded was sent. `None` if a reply for one lock shows nothing

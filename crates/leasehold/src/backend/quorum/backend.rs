@@ -284,6 +284,8 @@ impl Backend for Quorum {
             delivery,
             tracks_changes: false,
             run_id: None,
+            replicas: None,
+            is_ack_overdue: false,
             // A reply from one server says nothing about a majority.
             answered_at: None,
             overloaded_at: all.iter().filter_map(|status| status.overloaded_at).max(),

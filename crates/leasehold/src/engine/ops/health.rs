@@ -15,13 +15,16 @@ const MAX_PROBE_NAMES: usize = 1_000;
 
 /// Probes every shard that can store a name with this prefix. In an outage, it takes about one command timeout.
 pub(crate) async fn health(context: &Context, prefix: &str) -> Health {
+    let mut replicas = None;
     let (reachable, push, error) = match read_shards(context, prefix).await {
         Ok((names, push)) => {
             // A probe fails if the shard could not give a hold now: it refuses writes, is full, or lacks the required
             // replicas. It stores nothing.
             let probes =
                 names.iter().map(|keys| context.backend.probe(keys, context.settings.command_timeout));
-            (true, push, try_join_all(probes).await.err().map(Error::from))
+            let error = try_join_all(probes).await.err().map(Error::from);
+            replicas = lowest_count(&*context.backend, &names);
+            (true, push, error)
         }
         Err(error) => (false, false, Some(error)),
     };
@@ -30,10 +33,18 @@ pub(crate) async fn health(context: &Context, prefix: &str) -> Health {
     Health {
         reachable,
         push,
+        replicas,
         error,
         holds: records.len(),
         holds_at_risk: records.iter().filter(|record| record.state(now).is_at_risk()).count(),
     }
+}
+
+/// Returns the fewest replicas that the client waits for on any shard, or `None` if no shard is known to have replicas.
+fn lowest_count(backend: &dyn Backend, names: &[Keys]) -> Option<u32> {
+    let counts: Vec<_> = names.iter().map(|keys| backend.status(keys).replicas).collect();
+    let is_replicated = counts.iter().any(Option::is_some);
+    counts.into_iter().map(|count| count.unwrap_or(0)).min().filter(|_| is_replicated)
 }
 
 /// Reads an unused lock on each shard. Returns the names of those locks, and whether all shards deliver push messages.

@@ -133,7 +133,7 @@ async fn grace_period(context: &Context, keys: &Keys) {
     }
     // The round trip is read only now, because the call may have opened the first connection.
     let round_trips = context.backend.status(keys).round_trip * GRACE_ROUND_TRIPS;
-    // `ack_timeout` is the time that the replicas may take. It is `None` if they need not acknowledge holds.
+    // `ack_timeout` is the time that the replicas may take. It is `None` unless the user has fixed their count.
     sleep(round_trips + context.backend.capabilities().ack_timeout.unwrap_or_default()).await;
     // A server that answers other requests is slow, but has no outage. The request then gets its whole timeout.
     let end = context.now() + context.settings.command_timeout;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::base::Backoff;
 use crate::types::failover::HeldBy;
-use crate::types::{Ack, Topology};
+use crate::types::{AckPolicy, Topology};
 
 #[derive(Debug, Clone)]
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
@@ -45,8 +45,8 @@ pub(crate) struct NodeConfig {
     pub(crate) is_cluster: bool,
     /// The node is one server of a quorum, so its waiters can queue on another while it does not reply.
     pub(crate) is_in_quorum: bool,
-    pub(crate) ack: Option<Ack>,
-    /// Decides which lease the warning about a slow failover advises.
+    pub(crate) ack: AckPolicy,
+    /// Decides which lease the warnings about short leases advise.
     pub(crate) held_by: HeldBy,
 }
 
@@ -78,7 +78,7 @@ impl Default for NodeConfig {
             is_routed: false,
             is_cluster: false,
             is_in_quorum: false,
-            ack: None,
+            ack: AckPolicy::Off,
             held_by: HeldBy::Library,
         }
     }

@@ -40,7 +40,7 @@ pub(crate) struct Route {
     pub(crate) service: Option<String>,
     pub(crate) sentinel_user: Option<String>,
     pub(crate) sentinel_password: Option<String>,
-    /// The number of replicas that must acknowledge a hold.
+    /// The number of replicas that must acknowledge a hold. Zero turns acknowledgement off.
     pub(crate) replicas: Option<u32>,
 }
 

@@ -14,8 +14,9 @@ use tokio::time::Instant;
 use super::extend::{self, Lookup};
 use super::fence::FenceConnection;
 use super::push_state::PushStatus;
+use super::replicas::{self, Origin};
 use super::state::NodeState;
-use super::{acknowledge, batch, inspect, observe, scan, tracking};
+use super::{acknowledge, batch, confirm, inspect, observe, scan, tracking};
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, Call, Change, ChangeOp,
     ChangeReply, Claim, Delivery, ExtendedOps, Mode, Observation, Observe, Ownership, Proclaim, RaiseToken,
@@ -30,7 +31,7 @@ use crate::backend::redis::codec::{Args, BatchAcquire, BatchOp, reply, request, 
 use crate::backend::redis::conn::Link;
 use crate::backend::redis::scripts::{SCRIPTS, Script};
 use crate::base::{Arrival, Keys, Moment, OwnerId};
-use crate::types::Topology;
+use crate::types::{AckPolicy, Topology};
 use crate::types::{Inspection, Seen, SeenShares};
 use fred::bytes::Bytes;
 
@@ -93,6 +94,20 @@ impl RedisNode {
         extend::renew(&self.state, batch, timeout, lookup).await
     }
 
+    pub(crate) async fn confirm_at(
+        &self,
+        hold: &Renew,
+        timeout: Duration,
+        lookup: Lookup,
+    ) -> Result<Ownership> {
+        confirm::confirm(&self.state, hold, timeout, lookup).await
+    }
+
+    /// Returns the origin of the next call for `keys`, which decides whether its holds need acknowledgement.
+    pub(crate) fn origin(&self, keys: &Keys) -> Origin {
+        Origin::new(&self.state, keys)
+    }
+
     pub(crate) async fn command(&self, command: &'static str, arguments: Vec<Bytes>) -> Result<Value> {
         self.state.command(command, arguments).await
     }
@@ -128,9 +143,9 @@ impl RedisNode {
         self.state.links.wait_for(|| self.state.links.was_connected().then_some(())).await;
     }
 
-    /// Fails if acknowledgement is required and the server does not offer it.
+    /// Fails if the user has fixed the count of replicas, and the server cannot wait for them.
     pub(crate) async fn verify_ack(&self) -> Result<()> {
-        let Some(ack) = self.state.config.ack else { return Ok(()) };
+        let Some(ack) = self.state.config.ack.fixed() else { return Ok(()) };
         acknowledge::verify_support(&self.state, ack).await
     }
 
@@ -320,7 +335,10 @@ impl Backend for RedisNode {
             // The reply has the server's time only if a batch would have skipped the release.
             state.batch_queue(link).contended.set(keys, reply.at != ServerTime(0));
         }
-        if state.config.ack.is_some() && !request.min_hold.is_zero() && reply.starts_min_hold() {
+        if !request.min_hold.is_zero()
+            && reply.starts_min_hold()
+            && replicas::are_awaited(state) != Some(false)
+        {
             // A replica without this release would free the lock when the lease ends, which can be sooner.
             let acknowledged = Box::pin(extend::probe(state, keys, timeout)).await;
             acknowledged.map_err(|error| {
@@ -410,8 +428,16 @@ impl Backend for RedisNode {
     }
 
     fn status(&self, keys: &Keys) -> ShardStatus {
-        let NodeState { push, links, config, ack_delay, .. } = &*self.state;
+        let NodeState { push, links, config, ack_delay, replicas, .. } = &*self.state;
         let is_standalone = self.state.is_standalone();
+        let server = links.run_id();
+        let count = match config.ack {
+            AckPolicy::Off => Some(0),
+            AckPolicy::Fixed(ack) => Some(ack.replicas),
+            AckPolicy::Counted => replicas.count(server),
+        };
+        let needs_no_ack = count == Some(0) && config.ack.fixed().is_none();
+        let ack_delay = if needs_no_ack { Duration::ZERO } else { *ack_delay.lock() };
         ShardStatus {
             delivery: match push.status() {
                 PushStatus::Opening => Delivery::Subscribing,
@@ -421,8 +447,10 @@ impl Backend for RedisNode {
             tracks_changes: self.state.tracks_changes(),
             // Without it, a grant is claimed before use. A virtual node hides which process wrote the grant, and
             // only the claim waits for the replicas.
-            run_id: links.run_id().filter(|_| is_standalone && config.ack.is_none()),
-            round_trip: config.ack.map_or(Duration::ZERO, |_| *ack_delay.lock()).max(links.round_trip()),
+            run_id: server.filter(|_| is_standalone && needs_no_ack),
+            replicas: count.filter(|count| *count > 0 || replicas.is_replicated(server)),
+            is_ack_overdue: replicas.is_overdue(),
+            round_trip: ack_delay.max(links.round_trip()),
             answered_at: Some(links.answered_at()),
             overloaded_at: self.state.admission.overloaded_at(),
             can_mix_hash_tags: is_standalone,
@@ -475,8 +503,10 @@ impl ExtendedOps for RedisNode {
 
     async fn change(&self, request: Change<'_>, timeout: Duration) -> Result<Reply<ChangeReply>> {
         // A lost downgrade is harmless, because the client already uses the smaller share.
-        if let (Some(ack), ChangeOp::Share(Share::WRITER, _)) = (self.state.config.ack, request.op) {
-            return Box::pin(extend::upgrade(&self.state, ack, request, timeout)).await;
+        if matches!(request.op, ChangeOp::Share(Share::WRITER, _))
+            && replicas::decide(&self.state, request.keys, Link::Background, timeout).await?
+        {
+            return Box::pin(extend::upgrade(&self.state, request, timeout)).await;
         }
         // Uses the same connection as rechecks, which must see the effect of a cancelled change.
         let args = || self.state.encoder.change(&request);

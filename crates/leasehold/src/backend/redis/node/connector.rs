@@ -14,9 +14,11 @@ use super::admission::{Admission, monitor};
 use super::backend::RedisNode;
 use super::hazards::Reported;
 use super::push_state::{PushState, TrackingTarget};
+use super::replicas::witness::{NoWitness, Witness};
+use super::replicas::{Replicas, counter};
 use super::shard_channels::ShardChannels;
 use super::state::NodeState;
-use super::{acknowledge, batch, subscriber, supervise, tracking};
+use super::{acknowledge, batch, confirm, subscriber, supervise, tracking};
 use crate::backend::api::{PushHandler, Result};
 use crate::backend::redis::codec::{Encoder, ErrorDecoder};
 use crate::backend::redis::conn::fred_transport::FredDialer;
@@ -24,6 +26,7 @@ use crate::backend::redis::conn::redial::Redial;
 use crate::backend::redis::conn::transport::Dialer;
 use crate::backend::redis::conn::{Connection, Endpoint, Link, Links, NodeConfig, Purpose};
 use crate::base::{Background, Executor, Moment, Rng, owner};
+use crate::types::AckPolicy;
 
 /// Everything that a client takes from the process in which it runs.
 pub(crate) struct Environment {
@@ -69,6 +72,7 @@ pub(crate) struct Connector {
     pub(crate) silence: Arc<Notify>,
     /// A waiter has requested push messages.
     pub(crate) wants_push: Arc<AtomicBool>,
+    pub(crate) witness: Arc<dyn Witness>,
 }
 
 impl Connector {
@@ -87,6 +91,7 @@ impl Connector {
             trouble: Arc::default(),
             silence: Arc::default(),
             wants_push: Arc::default(),
+            witness: Arc::new(NoWitness),
         }
     }
 
@@ -134,8 +139,10 @@ impl Connector {
             trouble,
             silence,
             wants_push,
+            witness,
         } = self.clone();
         let (ack_jobs, ack_queue) = mpsc::unbounded_channel();
+        let (confirmations, confirmation_queue) = mpsc::channel(confirm::QUEUE_CAPACITY);
         let (keys_to_track, tracking_queue) = mpsc::channel(tracking::QUEUE_CAPACITY);
         let clock = background.clock();
         let state = Arc::new(NodeState {
@@ -159,6 +166,9 @@ impl Connector {
             push: PushState::new(config.push, wants_push),
             channels: ShardChannels::default(),
             ack_jobs,
+            confirmations,
+            replicas: Replicas::default(),
+            witness,
             ack_delay: Mutex::default(),
             enforces_slots: AtomicBool::new(false),
             batches: Default::default(),
@@ -178,12 +188,13 @@ impl Connector {
             background.spawn(subscriber::run(Arc::clone(&state), pushes.clone())),
             background.spawn(tracking::run(Arc::clone(&state), pushes, tracking_queue)),
         ];
-        tasks.extend(
-            state
-                .config
-                .ack
-                .map(|ack| background.spawn(acknowledge::run(Arc::clone(&state), ack, ack_queue))),
-        );
+        if state.config.ack != AckPolicy::Off {
+            tasks.push(background.spawn(acknowledge::run(Arc::clone(&state), ack_queue)));
+            tasks.push(background.spawn(confirm::run(Arc::clone(&state), confirmation_queue)));
+        }
+        if state.config.ack == AckPolicy::Counted {
+            tasks.push(background.spawn(counter::run(Arc::clone(&state))));
+        }
         if let Some(executor) = foreground {
             tasks.push(executor.start(Box::pin(supervise::run(Arc::clone(&state), Link::Foreground))));
             tasks.push(executor.start(Box::pin(batch::run(Arc::clone(&state), Link::Foreground))));

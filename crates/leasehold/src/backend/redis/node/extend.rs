@@ -6,7 +6,7 @@ use std::time::Duration;
 use fred::types::Value;
 
 use super::state::NodeState;
-use super::{acknowledge, tracking};
+use super::{acknowledge, replicas, tracking};
 use crate::backend::api::{
     BackendError, Change, ChangeReply, Claim, Ownership, Proclaim, Renew, Reply, Result, SlotReply,
     SlotRequest, Timeout,
@@ -15,7 +15,6 @@ use crate::backend::redis::codec::{Args, reply, request, slot};
 use crate::backend::redis::conn::{Link, Session};
 use crate::backend::redis::scripts::{SCRIPTS, Script};
 use crate::base::{Keys, Kind, metrics};
-use crate::types::Ack;
 
 /// Where a call looks for its keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,6 +24,20 @@ pub(crate) enum Lookup {
     Source,
     /// The same, on the node that imports the slot.
     Target,
+}
+
+/// How a call is sent. It is decided once, because the count of replicas can change during the call.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Path {
+    Direct(Link),
+    Acknowledged,
+}
+
+impl Path {
+    async fn choose(state: &NodeState, keys: &Keys, link: Link, limit: Timeout) -> Result<Self> {
+        let waits = replicas::decide(state, keys, link, limit.overdue_after).await?;
+        Ok(if waits { Self::Acknowledged } else { Self::Direct(link) })
+    }
 }
 
 /// The result of [`call`].
@@ -44,8 +57,8 @@ pub(super) async fn claim(
 ) -> Result<Reply<Ownership>> {
     let script = &SCRIPTS.of(request.keys.kind()).claim;
     let args = || request::claim(&request, lookup != Lookup::Normal);
-    let Answer { value, acknowledged, .. } =
-        call(state, state.links.nearest(), script, timeout, lookup, args).await?;
+    let path = Path::choose(state, request.keys, state.links.nearest(), timeout).await?;
+    let Answer { value, acknowledged, .. } = call(state, path, script, timeout, lookup, args).await?;
     let reply = reply::ownership(value)?;
     require(&acknowledged, reply.body).map(|_| reply)
 }
@@ -58,8 +71,9 @@ pub(super) async fn proclaim(
     lookup: Lookup,
 ) -> Result<Reply<Ownership>> {
     let args = || request::proclaim(&request);
+    let path = Path::choose(state, request.keys, state.links.nearest(), timeout).await?;
     let Answer { value, acknowledged, .. } =
-        call(state, state.links.nearest(), &SCRIPTS.proclaim, timeout, lookup, args).await?;
+        call(state, path, &SCRIPTS.proclaim, timeout, lookup, args).await?;
     let reply = reply::ownership(value)?;
     require(&acknowledged, reply.body).map(|_| reply)
 }
@@ -75,8 +89,11 @@ pub(super) async fn renew(
     let updates_order = first.keys.kind() == Kind::NumberedPermits && lookup == Lookup::Normal;
     let args = || if updates_order { request::renew_numbered(batch) } else { request::renew(batch) };
     // Uses the connection that tracks the keys, so that the server does not report the renewal as a change.
-    let Answer { value, acknowledged, session } =
-        call(state, Link::Background, script, timeout, lookup, args).await?;
+    let path = Path::choose(state, &first.keys, Link::Background, timeout).await?;
+    if path == Path::Acknowledged {
+        replicas::warn_of_short_lease(state, batch);
+    }
+    let Answer { value, acknowledged, session } = call(state, path, script, timeout, lookup, args).await?;
     for request in reply::stop_requests(&value, batch) {
         state.pushes.notify(request);
     }
@@ -98,7 +115,6 @@ pub(super) async fn renew(
 /// therefore runs on the same connection as `WAIT`. A repeated change writes nothing, so a renewal follows it.
 pub(super) async fn upgrade(
     state: &NodeState,
-    ack: Ack,
     request: Change<'_>,
     limit: Duration,
 ) -> Result<Reply<ChangeReply>> {
@@ -107,7 +123,7 @@ pub(super) async fn upgrade(
         state.encoder.change(&request).into_command(&SCRIPTS.change, true),
         request::renew(&renewal).into_command(&SCRIPTS.of(request.keys.kind()).renew, true),
     ];
-    let sent = acknowledge::submit(state, ack, commands, true, limit).await?;
+    let sent = acknowledge::submit(state, commands, true, limit).await?;
     let [changed, renewed] =
         <[_; 2]>::try_from(sent.replies).map_err(|_| BackendError::unexpected_reply("change"))?;
     metrics::script_call(SCRIPTS.change.name, changed.is_ok());
@@ -132,8 +148,9 @@ pub(super) async fn slot(
 ) -> Result<SlotReply> {
     let script = slot::script(request.op);
     let args = || slot::args(&request);
+    let path = Path::choose(state, request.keys, state.links.nearest(), timeout.into()).await?;
     let Answer { value, acknowledged, .. } =
-        call(state, state.links.nearest(), script, timeout.into(), Lookup::Normal, args).await?;
+        call(state, path, script, timeout.into(), Lookup::Normal, args).await?;
     let reply = slot::reply(value)?;
     if matches!(reply, SlotReply::Records(_)) {
         acknowledged?;
@@ -144,10 +161,9 @@ pub(super) async fn slot(
 /// Fails if the server would refuse a write. With acknowledgement, success also shows that the replicas have every
 /// earlier write of this server.
 pub(super) async fn probe(state: &NodeState, keys: &Keys, timeout: Duration) -> Result<()> {
-    let args = || request::probe(keys, state.config.ack.is_some());
-    call(state, state.links.nearest(), &SCRIPTS.probe, timeout.into(), Lookup::Normal, args)
-        .await?
-        .acknowledged
+    let path = Path::choose(state, keys, state.links.nearest(), timeout.into()).await?;
+    let args = || request::probe(keys, path == Path::Acknowledged);
+    call(state, path, &SCRIPTS.probe, timeout.into(), Lookup::Normal, args).await?.acknowledged
 }
 
 /// A hold counts only if it was acknowledged. A loss needs no acknowledgement.
@@ -161,14 +177,16 @@ fn require(acknowledged: &Result<()>, ownership: Ownership) -> Result<Ownership>
 /// Calls a script, and waits for the replicas that the client requires.
 async fn call(
     state: &NodeState,
-    link: Link,
+    path: Path,
     script: &Script,
     limit: Timeout,
     lookup: Lookup,
     mut args: impl FnMut() -> Args + Send,
 ) -> Result<Answer> {
     let needs_asking = lookup == Lookup::Target;
-    if state.config.ack.is_none() && !needs_asking {
+    if let Path::Direct(link) = path
+        && !needs_asking
+    {
         let (value, session) = state.call_with_session(link, script, limit, args).await?;
         return Ok(Answer { value, acknowledged: Ok(()), session: Some(session) });
     }
@@ -177,14 +195,13 @@ async fn call(
     loop {
         let mut commands = Vec::from_iter(needs_asking.then(|| ("ASKING", Vec::new())));
         commands.push(args().into_command(script, with_source));
-        let (mut replies, acknowledged) = if let Some(ack) = state.config.ack {
-            let sent =
-                acknowledge::submit(state, ack, commands, true, limit.overdue_after + limit.grace).await?;
-            (sent.replies, sent.acknowledged)
-        } else {
+        let (mut replies, acknowledged) = if let Path::Direct(link) = path {
             let session = Box::pin(state.session(link, limit.overdue_after)).await?;
             let sent = session.client.send_pipeline(commands, state.adapt(limit.overdue_after)).await;
             (sent.map_err(|error| state.failed(&error))?, Ok(()))
+        } else {
+            let sent = acknowledge::submit(state, commands, true, limit.overdue_after + limit.grace).await?;
+            (sent.replies, sent.acknowledged)
         };
         let result = replies.pop().ok_or_else(|| BackendError::unexpected_reply(script.name))?;
         if !with_source && result.as_ref().is_err_and(|error| error.details().starts_with("NOSCRIPT")) {

@@ -21,6 +21,9 @@ pub(crate) struct Warnings {
     active_active: AtomicBool,
     pub(super) tracking_refused: AtomicBool,
     pub(super) tracking_overloaded: AtomicBool,
+    pub(super) wait_refused: AtomicBool,
+    pub(super) costly_replicas: AtomicBool,
+    pub(super) short_lease: AtomicBool,
     pub(super) shifted_replies: Mutex<WarningLimit>,
 }
 

@@ -2,20 +2,22 @@
 //!
 //! A node has up to two command connections and one push connection. Each command connection has a
 //! [supervisor](supervise), a [batching task](batch) and a [monitor](admission::monitor) of its window. The
-//! [subscriber] owns the push connection, and one more task enables [tracking] of renewed keys. If replicas must [acknowledge] holds, that has its own
-//! connection and task. So do the commands of a [fence]. The tasks share a [`NodeState`](state::NodeState), and end when
-//! the node is closed or dropped.
+//! [subscriber] owns the push connection, and one more task enables [tracking] of renewed keys. If [replicas] must
+//! [acknowledge] holds, that has its own connection and tasks. So do the commands of a [fence]. The tasks share a
+//! [`NodeState`](state::NodeState), and end when the node is closed or dropped.
 //!
 //! Calls on one connection run in the order of their first poll. The exception is a call that gets `NOSCRIPT`,
 //! which is sent again if its future is still alive. A call that is dropped while it waits for a connection or a
 //! batch is never sent. Calls on different connections can overtake each other.
 
+mod ack_connection;
 mod ack_job;
 mod acknowledge;
 mod admission;
 pub(super) mod backend;
 mod batch;
 pub(super) mod batch_queue;
+mod confirm;
 pub(super) mod connector;
 pub(super) mod extend;
 pub(super) mod fence;
@@ -28,6 +30,7 @@ mod observe;
 mod push_checks;
 mod push_state;
 mod reachability;
+pub(super) mod replicas;
 mod scan;
 mod shard_channels;
 mod shard_subscriber;

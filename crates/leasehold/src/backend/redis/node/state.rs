@@ -16,8 +16,11 @@ use tokio_util::sync::CancellationToken;
 use super::ack_job::Job;
 use super::admission::{Admission, Mark, Sample};
 use super::batch_queue::BatchQueue;
+use super::confirm::Confirmation;
 use super::hazards::Reported;
 use super::push_state::{PushState, PushStatus, TrackingTarget};
+use super::replicas::Replicas;
+use super::replicas::witness::Witness;
 use super::shard_channels::ShardChannels;
 use crate::backend::api::{BackendError, BackendErrorKind, PushHandler, Redirect, Result, Timeout};
 use crate::backend::redis::codec::error::{is_demotion, is_reply};
@@ -59,6 +62,9 @@ pub(super) struct NodeState {
     pub(super) channels: ShardChannels,
     /// Sends commands to the connection that waits for replicas.
     pub(super) ack_jobs: mpsc::UnboundedSender<Job>,
+    pub(super) confirmations: mpsc::Sender<Confirmation>,
+    pub(super) replicas: Replicas,
+    pub(super) witness: Arc<dyn Witness>,
     /// How long the last acknowledged batch took.
     pub(super) ack_delay: Mutex<Duration>,
     /// The server has replied `CROSSSLOT`, whatever it says about itself.

@@ -1,4 +1,4 @@
-//! Implements the backend traits by routing each call, and has new holds acknowledged before it returns them.
+//! Implements the backend traits by routing each call.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -6,8 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use futures_util::TryFutureExt as _;
 use futures_util::future::join_all;
 
+use super::acknowledge::still_held;
 use super::map::Routes;
 use super::redirect::{Migration, classify, route};
 use super::scan;
@@ -21,7 +23,8 @@ use crate::backend::api::{
     SlotRequest,
 };
 use crate::backend::redis::node::backend::RedisNode;
-use crate::base::{Keys, Kind, Moment, OwnerId};
+use crate::backend::redis::node::replicas::Origin;
+use crate::base::{Keys, Kind, Moment};
 use crate::types::{Ack, Inspection, Seen, SeenShares};
 
 /// The backend of a [`Client`](crate::Client). Dropping it ends its tasks and closes its connections.
@@ -35,7 +38,7 @@ pub(crate) struct Router {
 
 /// Reports a call that may write to a lock when the call ends, however it ends. The server's tracking skips the writes
 /// of the tracking connection, and then forgets the key.
-struct ReportWrite<'a>(&'a Router, &'a Keys);
+pub(super) struct ReportWrite<'a>(pub(super) &'a Router, pub(super) &'a Keys);
 
 impl Drop for ReportWrite<'_> {
     fn drop(&mut self) {
@@ -56,74 +59,23 @@ impl Router {
         route(&self.routes, keys.name().as_bytes(), timeout, Migration::Wait, move |node, _| call(node))
     }
 
+    /// Runs a call that can create holds, and also returns where it has run.
+    fn call_for_holds<'a, T: 'a, F: Future<Output = Result<T>> + 'a>(
+        &'a self,
+        keys: &'a Keys,
+        timeout: Duration,
+        call: impl Fn(Arc<RedisNode>) -> F + 'a,
+    ) -> impl Future<Output = Result<(T, Origin)>> + 'a {
+        self.call(keys, timeout, move |node| {
+            let origin = node.origin(keys);
+            call(node).map_ok(|reply| (reply, origin))
+        })
+    }
+
     /// Returns the node that stores a lock, if it is known and open.
     fn opened(&self, keys: &Keys) -> Option<Arc<RedisNode>> {
         self.routes.map.borrow().owner(keys)?.opened().cloned()
     }
-
-    fn requires_ack(&self) -> bool {
-        self.routes.connector.config.ack.is_some()
-    }
-
-    /// Waits until the replicas have these holds, by a renewal that extends nothing. Returns what remains of each.
-    async fn acknowledge(&self, holds: &[(&Keys, OwnerId)], timeout: Duration) -> Result<Vec<Ownership>> {
-        let batch: Vec<_> =
-            holds.iter().map(|&(keys, owner)| Renew::without_extension(keys, owner)).collect();
-        let results =
-            self.renew(&batch, timeout.into()).await.and_then(|results| results.into_iter().collect());
-        results.map_err(|error| BackendError { may_have_run: true, ..error })
-    }
-
-    /// Has one hold acknowledged. Its reply is discarded if that fails, so its grants are delivered now.
-    async fn acknowledge_one<T>(
-        &self,
-        reply: &mut Reply<T>,
-        hold: (&Keys, OwnerId),
-        timeout: Duration,
-    ) -> Result<Ownership> {
-        self.routes.connector.pushes.notify(Push::Grants(std::mem::take(&mut reply.grants)));
-        self.acknowledge(&[hold], timeout).await?.pop().ok_or_else(|| BackendError::unexpected_reply("renew"))
-    }
-
-    async fn acknowledge_acquisition(
-        &self,
-        mut reply: Reply<AcquireReply>,
-        request: &Acquire<'_>,
-        timeout: Duration,
-    ) -> Result<Reply<AcquireReply>> {
-        // A grant is acknowledged with its claim, and the server stores nothing for a waiter at a latch or barrier.
-        if self.requires_ack()
-            && request.share.is_hold()
-            && matches!(reply.body, AcquireReply::Held { unclaimed: false, .. })
-        {
-            let hold = (request.keys, request.owner);
-            let (token, remaining, number) =
-                still_held(Box::pin(self.acknowledge_one(&mut reply, hold, timeout)).await?)?;
-            reply.body = AcquireReply::Held { token, remaining, unclaimed: false, number };
-        }
-        Ok(reply)
-    }
-
-    async fn acknowledge_ownership(
-        &self,
-        mut reply: Reply<Ownership>,
-        hold: (&Keys, OwnerId),
-        timeout: Duration,
-    ) -> Result<Reply<Ownership>> {
-        if self.requires_ack() && matches!(reply.body, Ownership::Held { .. }) {
-            reply.body = Box::pin(self.acknowledge_one(&mut reply, hold, timeout)).await?;
-        }
-        Ok(reply)
-    }
-}
-
-/// Returns the token, the remaining lease and the number of an acquisition that was to be acknowledged.
-fn still_held(ownership: Ownership) -> Result<(u64, Duration, Option<u16>)> {
-    let Ownership::Held { token, remaining, number } = ownership else {
-        let message = "the hold ended before the replicas acknowledged it; try again";
-        return Err(BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message));
-    };
-    Ok((token, remaining, number))
 }
 
 impl Drop for Router {
@@ -137,9 +89,18 @@ impl Drop for Router {
 impl Backend for Router {
     async fn acquire(&self, request: Acquire<'_>, timeout: Duration) -> Result<Reply<AcquireReply>> {
         let _report = ReportWrite(self, request.keys);
-        let reply =
-            self.call(request.keys, timeout, |node| async move { node.acquire(request, timeout).await });
-        self.acknowledge_acquisition(reply.await?, &request, timeout).await
+        let call = |node: Arc<RedisNode>| async move { node.acquire(request, timeout).await };
+        let (mut reply, origin) = self.call_for_holds(request.keys, timeout, call).await?;
+        // A grant is acknowledged with its claim, and the server stores nothing for a waiter at a latch or barrier.
+        if request.share.is_hold()
+            && matches!(reply.body, AcquireReply::Held { unclaimed: false, .. })
+            && let Some(ownership) =
+                self.acknowledge(&mut reply, &origin, (request.keys, request.owner), timeout).await?
+        {
+            let (token, remaining, number) = still_held(ownership)?;
+            reply.body = AcquireReply::Held { token, remaining, unclaimed: false, number };
+        }
+        Ok(reply)
     }
 
     async fn claim(&self, request: Claim<'_>, timeout: Timeout) -> Result<Reply<Ownership>> {
@@ -179,14 +140,18 @@ impl Backend for Router {
 
     async fn raise_token(&self, request: RaiseToken<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
         let _report = ReportWrite(self, request.keys);
-        let reply =
-            self.call(request.keys, timeout, |node| async move { node.raise_token(request, timeout).await });
-        let reply = self.acknowledge_ownership(reply.await?, (request.keys, request.owner), timeout).await?;
-        if self.requires_ack()
-            && matches!(reply.body, Ownership::Held { token, .. } if token <= request.above)
+        let call = |node: Arc<RedisNode>| async move { node.raise_token(request, timeout).await };
+        let (mut reply, origin) = self.call_for_holds(request.keys, timeout, call).await?;
+        if matches!(reply.body, Ownership::Held { .. })
+            && let Some(ownership) =
+                self.acknowledge(&mut reply, &origin, (request.keys, request.owner), timeout).await?
         {
-            let message = "a failover dropped the new token before the replicas acknowledged it; try again";
-            return Err(BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message));
+            if matches!(ownership, Ownership::Held { token, .. } if token <= request.above) {
+                let message =
+                    "a failover dropped the new token before the replicas acknowledged it; try again";
+                return Err(BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message));
+            }
+            reply.body = ownership;
         }
         Ok(reply)
     }
@@ -295,7 +260,7 @@ impl Backend for Router {
 
     fn capabilities(&self) -> Capabilities {
         Capabilities {
-            ack_timeout: self.routes.connector.config.ack.map(Ack::limit),
+            ack_timeout: self.routes.connector.config.ack.fixed().map(Ack::limit),
             ..Capabilities::default()
         }
     }
@@ -337,23 +302,29 @@ impl ExtendedOps for Router {
         let request = &request;
         let _reports: Vec<_> = request.locks.iter().map(|&(keys, _)| ReportWrite(self, keys)).collect();
         let call = |node: Arc<RedisNode>| async move { node.acquire_all(request.clone(), timeout).await };
-        let mut reply = self.call(first, timeout, call).await?;
-        if let (true, AcquireAllReply::Held(holds)) = (self.requires_ack(), &mut reply.body) {
-            *holds = self
-                .acknowledge(&request.locks, timeout)
-                .await?
-                .into_iter()
-                .map(|ownership| still_held(ownership).map(|(token, remaining, _)| (token, remaining)))
-                .collect::<Result<_>>()?;
+        let (mut reply, origin) = self.call_for_holds(first, timeout, call).await?;
+        if matches!(reply.body, AcquireAllReply::Held(_))
+            && !origin.is_exempt()
+            && let Some(ownerships) =
+                self.acknowledge_all(&mut reply, &origin, &request.locks, timeout).await?
+        {
+            let hold = |ownership| still_held(ownership).map(|(token, remaining, _)| (token, remaining));
+            reply.body = AcquireAllReply::Held(ownerships.into_iter().map(hold).collect::<Result<_>>()?);
         }
         Ok(reply)
     }
 
     async fn adopt(&self, request: Adopt<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
         let _report = ReportWrite(self, request.keys);
-        let reply =
-            self.call(request.keys, timeout, |node| async move { node.adopt(request, timeout).await });
-        self.acknowledge_ownership(reply.await?, (request.keys, request.owner), timeout).await
+        let call = |node: Arc<RedisNode>| async move { node.adopt(request, timeout).await };
+        let (mut reply, origin) = self.call_for_holds(request.keys, timeout, call).await?;
+        if matches!(reply.body, Ownership::Held { .. })
+            && let Some(ownership) =
+                self.acknowledge(&mut reply, &origin, (request.keys, request.owner), timeout).await?
+        {
+            reply.body = ownership;
+        }
+        Ok(reply)
     }
 
     async fn proclaim(&self, request: Proclaim<'_>, timeout: Duration) -> Result<Reply<Ownership>> {

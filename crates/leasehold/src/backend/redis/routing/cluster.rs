@@ -154,6 +154,12 @@ fn claims_live_slots(routes: &Routes, from: &Address, ranges: &[SlotRange]) -> b
     known.any(|owner| owner.address != *from && owner.opened().is_some_and(|node| node.is_usable()))
 }
 
+/// Returns `true` if the slot map of the node `asked` has `primary` as the owner of any slot.
+pub(super) async fn names_primary(routes: &Routes, asked: &Address, primary: &Address) -> Result<bool> {
+    let (from, ranges) = read_from(&Mutex::default(), routes, asked.clone(), false).await?;
+    Ok(ranges.iter().any(|range| announced(&from, &range.nodes[0]) == *primary))
+}
+
 /// Returns the address of a node in the map that `from` reported.
 pub(super) fn announced(from: &Address, (host, port): &(String, u16)) -> Address {
     Address::new(if host.is_empty() { &from.host } else { host }, *port)
@@ -236,6 +242,7 @@ fn install(routes: &Routes, from: &Address, ranges: &[SlotRange]) {
         ranges.iter().map(|range| routes.shard(&address(&range.nodes[0]))).collect();
     for (range, owner) in ranges.iter().zip(&owners) {
         owner.id.lock().clone_from(&range.primary_id);
+        *owner.replicas.lock() = u32::try_from(range.nodes.len() - 1).ok();
     }
     let mut moved = Vec::new();
     let mut previous = Vec::new();

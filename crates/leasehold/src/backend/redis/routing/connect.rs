@@ -45,7 +45,7 @@ impl Router {
         if topology != Topology::Sentinel {
             router.spawn(reports, false);
         }
-        if connector.config.ack.is_some() {
+        if connector.config.ack.fixed().is_some() {
             router.verify_ack().await?;
         }
         Ok(router)

@@ -9,6 +9,8 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::detection::Detection;
+use super::sentinel::status::Sentinels;
+use super::witness::ShardWitness;
 use crate::backend::api::{BackendError, BackendErrorKind, Locks, Push, PushHandler, Result};
 use crate::backend::redis::codec::cluster;
 use crate::backend::redis::codec::error::USE_LISTED_NAME;
@@ -30,6 +32,8 @@ pub(super) struct Shard {
     pub(super) sentinel: OnceLock<Address>,
     /// The node ID in the latest slot map of a cluster.
     pub(super) id: Mutex<Option<String>>,
+    /// The number of replicas in the latest slot map that has listed this primary.
+    pub(super) replicas: Mutex<Option<u32>>,
     node: OnceLock<Result<Arc<RedisNode>>>,
 }
 
@@ -40,6 +44,7 @@ impl Shard {
             endpoint,
             sentinel: OnceLock::new(),
             id: Mutex::default(),
+            replicas: Mutex::default(),
             node: OnceLock::new(),
         })
     }
@@ -101,6 +106,7 @@ pub(super) struct Routes {
     /// The primaries in the map, and the targets of migrations.
     pub(super) shards: Mutex<BTreeMap<Address, Arc<Shard>>>,
     pub(super) cluster: Mutex<ClusterState>,
+    pub(super) sentinels: Observable<Sentinels>,
     pub(super) detection: Detection,
     pub(super) closed: CancellationToken,
     map_address: Option<MapAddress>,
@@ -121,6 +127,7 @@ pub(super) struct ClusterState {
 impl Routes {
     pub(super) fn new(connector: Connector, endpoint: Endpoint, map_address: Option<MapAddress>) -> Self {
         Self {
+            sentinels: Observable::new(Sentinels::new(endpoint.route.seeds.len())),
             connector,
             endpoint,
             map: Observable::new(Map::Unknown(None)),
@@ -254,7 +261,10 @@ impl Routes {
             return Err(BackendError::closed());
         }
         let open = || {
-            let mut connector = Connector { pushes: self.pushes_of(shard), ..self.connector.clone() };
+            let witness =
+                Arc::new(ShardWitness { routes: Arc::downgrade(self), shard: Arc::downgrade(shard) });
+            let mut connector =
+                Connector { pushes: self.pushes_of(shard), witness, ..self.connector.clone() };
             connector.config.is_cluster = matches!(*self.map.borrow(), Map::Slots(_));
             connector.connect_lazy(shard.endpoint.as_ref().map_err(Clone::clone)?)
         };

@@ -13,6 +13,7 @@
 //! The router follows a failover without checking the new primary's role. Every reply about ownership follows a write,
 //! which a replica refuses. Servers are tested only when the epoch of a Sentinel's report is in doubt.
 
+mod acknowledge;
 mod backend;
 mod cluster;
 mod connect;
@@ -23,6 +24,7 @@ mod redirect;
 mod scan;
 mod sentinel;
 mod slow_failover;
+mod witness;
 
 pub(crate) use backend::Router;
 pub(crate) use map::MapAddress;

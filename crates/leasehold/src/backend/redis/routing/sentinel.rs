@@ -2,6 +2,7 @@
 //!
 //! Each Sentinel is watched on its own, so one that is down delays nothing. [`view`] decides between their reports.
 
+pub(super) mod status;
 mod view;
 
 use std::convert::Infallible;
@@ -15,6 +16,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
 
+use self::status::Status;
 use self::view::{Report, Verdict, View};
 use super::map::{Map, Routes};
 use crate::backend::api::{BackendError, BackendErrorKind, Locks, Push, Result};
@@ -177,7 +179,8 @@ impl Group<'_> {
         let mut ask_again = self.ask_again.subscribe();
         loop {
             let interval = match self.ask(sentinel.address, client, errors).await {
-                Ok(report) => {
+                Ok((report, status)) => {
+                    self.routes.sentinels.update(|all| all.note_reply(sentinel.index, status));
                     let interval = self.consider(sentinel, report).await;
                     self.report(sentinel.index, Ok(()));
                     interval
@@ -201,7 +204,12 @@ impl Group<'_> {
         }
     }
 
-    async fn ask(&self, sentinel: &Address, client: &Client, errors: &ErrorDecoder) -> Result<Report> {
+    async fn ask(
+        &self,
+        sentinel: &Address,
+        client: &Client,
+        errors: &ErrorDecoder,
+    ) -> Result<(Report, Status)> {
         let service = self.routes.endpoint.route.service.as_deref().unwrap_or_default();
         let limit = self.routes.connector.config.connect_timeout;
         let unknown_name = || {
@@ -222,6 +230,7 @@ impl Group<'_> {
             }
             reply => reply.map_err(|error| errors.command(&error)),
         };
+        let asked_at = self.routes.connector.now();
         // The epoch is read first, so that the address is at least as new. During a failover, the leader's `MASTER`
         // reply has the new epoch with the old address.
         let state = ask("MASTER").await?;
@@ -233,7 +242,9 @@ impl Group<'_> {
             Some(Address::new(&parts.first()?.as_str()?, parts.get(1)?.as_str()?.parse().ok()?))
         });
         let report = number("config-epoch").zip(primary).map(|(epoch, primary)| Report { epoch, primary });
-        report.ok_or_else(|| BackendError::unexpected_reply("SENTINEL"))
+        let report = report.ok_or_else(|| BackendError::unexpected_reply("SENTINEL"))?;
+        let status = Status::new(asked_at, &state, report.primary.clone());
+        Ok((report, status))
     }
 
     /// Follows a report, or logs why not. Returns the time until the Sentinel is asked again.
@@ -322,6 +333,7 @@ impl Group<'_> {
     fn note_error(&self, sentinel: &Watcher<'_>, error: BackendError) {
         debug!(sentinel = %sentinel.address, %error, "cannot ask a Sentinel for the primary");
         self.view.lock().record(sentinel.index, None);
+        self.routes.sentinels.update(|all| all.note_failure(sentinel.index));
         self.report(sentinel.index, Err(explain(sentinel.address, error)));
     }
 

@@ -10,7 +10,7 @@ use crate::backend::api::BackendError;
 use crate::backend::redis::codec::cluster::field;
 use crate::backend::redis::conn::connection::to_bytes;
 use crate::types::Topology;
-use crate::types::failover::{Detector, HeldBy};
+use crate::types::failover::Detector;
 
 /// The delay before a cluster's setting is requested again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -25,15 +25,11 @@ pub(super) async fn warn_if_slow(routes: &Routes) {
         let Some(timeout) = read_from_cluster(routes, setting).await else { return };
         routes.detection.note_time(timeout);
     }
-    let rejoin = config.ack.is_some_and(|ack| ack.replicas > 0).then(|| detector.rejoin(None));
+    let rejoin = config.ack.fixed().is_some_and(|ack| ack.replicas > 0).then(|| detector.rejoin(None));
     let held_by = config.held_by;
     let needed = move |timeout: Duration| held_by.lease(detector.outage(timeout, rejoin));
     let Some((lease, timeout)) = routes.detection.conflict(needed).await else { return };
-    let seconds = needed(timeout).as_secs();
-    let advice = match held_by {
-        HeldBy::Library => format!("a lease of at least {seconds} s"),
-        HeldBy::Command => format!("--ttl {seconds}s"),
-    };
+    let advice = held_by.advice(needed(timeout));
     warn!(
         ?lease,
         "a failover takes too long for this lease, so a crash of the primary can end its holds: {setting} is {}; \

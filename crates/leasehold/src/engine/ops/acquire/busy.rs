@@ -68,10 +68,12 @@ impl Acquisition<'_> {
 
     /// Returns `true` if `confirm_busy` must check that the replicas acknowledge writes.
     pub(super) fn needs_confirmation(&self) -> bool {
-        // Callers only wait for a latch or barrier to open, and never hold it. `ack_timeout` is set if a hold counts
-        // only once the replicas have it.
+        let backend = &self.context.backend;
+        // Callers only wait for a latch or barrier to open, and never hold it.
         let has_holders = !matches!(self.spec.keys.kind(), Kind::Latch | Kind::Barrier);
-        has_holders && self.context.backend.capabilities().ack_timeout.is_some()
+        // A client that counts its replicas soon stops waiting for a missing one, so only a late one casts doubt.
+        let has_fixed_count = backend.capabilities().ack_timeout.is_some();
+        has_holders && (has_fixed_count || backend.status(&self.spec.keys).is_ack_overdue)
     }
 
     /// Returns what a call with a time limit reports. `result` is `None` if its grace period has ended first.
@@ -129,6 +131,11 @@ impl Acquisition<'_> {
         let server = self.context.backend.address_of(&self.spec.keys);
         if !self.admission.is_admitted() {
             return self.error(BackendError::overloaded(&server));
+        }
+        if self.context.backend.status(&self.spec.keys).is_ack_overdue {
+            let message =
+                format!("the replicas of {server} did not acknowledge a write before the time limit");
+            return self.error(BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message));
         }
         let message = format!("{server} did not reply before the time limit");
         self.error(BackendError::maybe_applied(BackendErrorKind::TimedOut, message))

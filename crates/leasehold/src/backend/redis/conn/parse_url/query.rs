@@ -71,10 +71,10 @@ impl Options {
             }
             "skipverify" => (boolean(&value) == Ok(false)).then_some(()).ok_or(NO_INSECURE_TLS),
             "topology" => topology(&value).and_then(|topology| set(&mut self.topology, topology)),
-            "replicas" => match value.parse() {
-                Ok(count @ 1..) => set(&mut self.route.replicas, count),
-                _ => Err("must be a number, at least 1"),
-            },
+            "replicas" => value
+                .parse()
+                .map_err(|_| "must be a number")
+                .and_then(|count| set(&mut self.route.replicas, count)),
             "node" | "addr" => {
                 seed(&value, self.port).map(|seed| self.route.seeds.push(seed)).ok_or("must be host:port")
             }

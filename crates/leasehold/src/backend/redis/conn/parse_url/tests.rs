@@ -100,7 +100,7 @@ fn contradictory_topology_settings_are_refused() {
     for (url, message) in [
         ("redis-cluster://a?topology=proxy", "`topology` contradicts"),
         ("redis://a?topology=ring", "`topology` must be"),
-        ("redis://a?replicas=0", "`replicas` must be"),
+        ("redis://a?replicas=all", "`replicas` must be"),
         ("redis-cluster://a?node=u:p@b", "percent-encode"),
         ("redis-cluster://a,", "invalid host"),
         ("redis-sentinel://a?sentinelServiceName=x#y", "`sentinelServiceName` contradicts"),

@@ -1,0 +1,133 @@
+//! A connection on which the client waits for replicas.
+//!
+//! `WAIT` blocks its connection, and covers only that connection's own writes. Automatic reconnection is off, because
+//! `WAIT` on a new connection would succeed at once.
+
+use std::time::Duration;
+
+use fred::error::{Error, ErrorKind};
+use fred::types::Value;
+
+use super::state::NodeState;
+use crate::backend::api::{BackendError, BackendErrorKind, Result};
+use crate::backend::redis::codec::error::{ends_connection, is_demotion, is_reply};
+use crate::backend::redis::conn::connection::to_bytes;
+use crate::backend::redis::conn::transport::Command;
+use crate::backend::redis::conn::{Connection, Identity, Link, Purpose};
+use crate::lease::RunId;
+use crate::types::Ack;
+
+pub(crate) struct AckConnection {
+    connection: Connection,
+    run_id: Option<RunId>,
+    /// The latest pipeline has had all its replies, and none of them rules out another.
+    is_reusable: bool,
+}
+
+impl AckConnection {
+    /// Returns `open` if it is still current, and otherwise a new connection.
+    pub(super) async fn reuse_or_open(open: Option<Self>, state: &NodeState) -> Result<Self> {
+        if let Some(current) = open.filter(|open| open.is_current(state)) {
+            return Ok(current);
+        }
+        // During an outage, only the background link tries to connect.
+        state.session(Link::Background, state.config.command_timeout).await?;
+        let (connection, handshake) = state.open(Purpose::Commands).await?;
+        Ok(Self {
+            connection,
+            run_id: handshake.identity.as_ref().and_then(Identity::run_id),
+            is_reusable: true,
+        })
+    }
+
+    pub(super) fn is_reusable(&self) -> bool {
+        self.is_reusable
+    }
+
+    /// Returns `true` if the connection can take a pipeline, and leads to the same process as the links.
+    pub(super) fn is_current(&self, state: &NodeState) -> bool {
+        self.is_reusable && !self.connection.task.is_finished() && self.run_id == state.links.run_id()
+    }
+
+    /// Sends a pipeline whose `WAIT` may block for `wait`. After an error, the connection must not be used again.
+    pub(super) async fn send(
+        &mut self,
+        state: &NodeState,
+        commands: Vec<Command>,
+        wait: Duration,
+    ) -> Result<Vec<Result<Value, Error>>> {
+        self.is_reusable = false;
+        let sent = state.clock.now();
+        let result = tokio::select! {
+            biased;
+            result = self.connection.client.send_pipeline(commands, state.command_timeout() + wait) => result,
+            _ = &mut self.connection.task => Err(Error::new_canceled()),
+        };
+        let replies = result.map_err(|error| {
+            // Renewals do not use the command connections, so nothing else would notice a frozen server.
+            if let (ErrorKind::Timeout, Some(session)) = (error.kind(), state.links.pick(Link::Background)) {
+                state.links.note_overdue(&session, sent);
+            }
+            state.errors.command(&error)
+        })?;
+        // After a demotion, the address may lead to the new primary.
+        let mut errors = replies.iter().filter_map(|reply| reply.as_ref().err());
+        self.is_reusable = !errors.any(|error| shows_replica(error) || ends_connection(error));
+        Ok(replies)
+    }
+}
+
+pub(super) fn wait_command(ack: Ack) -> Command {
+    let replicas = ack.replicas.to_string();
+    // A timeout of zero would wait indefinitely.
+    let millis = ack.limit().as_millis().max(1).to_string();
+    if ack.fsync {
+        ("WAITAOF", to_bytes(&["1", &replicas, &millis]))
+    } else {
+        ("WAIT", to_bytes(&[&replicas, &millis]))
+    }
+}
+
+/// Who has the writes of a connection.
+pub(super) struct Acknowledged {
+    pub(super) replicas: u32,
+    /// `WAITAOF` has found that the primary has not written them to disk.
+    pub(super) lacks_fsync: bool,
+}
+
+/// Interprets the reply to [`wait_command`]. Fails with `Unsupported` if the server refuses the command.
+pub(super) fn read_wait(state: &NodeState, ack: Ack, reply: &Result<Value, Error>) -> Result<Acknowledged> {
+    let server = state.address();
+    let command = if ack.fsync { "WAITAOF" } else { "WAIT" };
+    let (on_disk, replicas) = match reply {
+        Ok(Value::Integer(replicas)) if !ack.fsync => (1, *replicas),
+        Ok(Value::Array(counts)) if ack.fsync => match counts[..] {
+            [Value::Integer(on_disk), Value::Integer(replicas)] => (on_disk, replicas),
+            _ => return Err(BackendError::unexpected_reply(command)),
+        },
+        Ok(_) => return Err(BackendError::unexpected_reply(command)),
+        Err(error) if shows_replica(error) => {
+            state.links.note_demotion();
+            let message = format!("{server} is no longer a primary, so no replica acknowledged the hold");
+            return Err(BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message));
+        }
+        Err(error) if ends_connection(error) => return Err(state.errors.command(error)),
+        Err(error) if !is_reply(reply) || state.errors.command(error).kind == BackendErrorKind::Refusing => {
+            return Err(state.errors.command(error));
+        }
+        Err(error) => {
+            let reason = error.details().split(", with args").next().unwrap_or_default();
+            let message =
+                format!("{server} refuses {command} ({reason}); allow it, or turn off acknowledgement");
+            return Err(BackendError::maybe_applied(BackendErrorKind::Unsupported, message));
+        }
+    };
+    let replicas = replicas.try_into().map_err(|_| BackendError::unexpected_reply(command))?;
+    Ok(Acknowledged { replicas, lacks_fsync: on_disk < 1 })
+}
+
+/// Returns `true` if the error of a script or of `WAIT` shows that the server has become a replica.
+fn shows_replica(error: &Error) -> bool {
+    let reply = error.details();
+    is_demotion(reply) || reply.starts_with("UNBLOCKED") || reply.contains("replica instances")
+}

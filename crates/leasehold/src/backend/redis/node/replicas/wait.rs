@@ -1,0 +1,145 @@
+//! Waits for the counted replicas after a batch, and lowers the count if some stay away.
+
+use std::time::Duration;
+
+use fred::error::Error;
+use fred::types::Value;
+use tracing::{info, warn};
+
+use super::{note_refused_wait, until_counted, witness};
+use crate::backend::api::{BackendError, BackendErrorKind, Result};
+use crate::backend::redis::node::ack_connection::{AckConnection, read_wait, wait_command};
+use crate::backend::redis::node::hazards::is_new;
+use crate::backend::redis::node::state::NodeState;
+use crate::base::Moment;
+use crate::lease::RunId;
+use crate::types::Ack;
+
+/// The timeouts of a batch's `WAIT` commands. A single long one would also expire while the primary itself is frozen.
+const STEPS: [Duration; 4] = [
+    Duration::from_millis(250),
+    Duration::from_millis(250),
+    Duration::from_millis(500),
+    Duration::from_secs(1),
+];
+
+/// The time for all steps and the confirmation.
+pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(2).saturating_add(witness::TIME_LIMIT);
+
+/// A replica is slow if it misses the first two steps.
+pub(super) const SLOW_WAIT: Duration = Duration::from_millis(500);
+
+/// Slow waits in a row lower the count once they add up to this time.
+const MAX_SLOW_TIME: Duration = Duration::from_secs(10);
+
+/// The client says so once if replicas add this much to [`COSTLY_WAITS`] batches in a row.
+const COSTLY_WAIT: Duration = Duration::from_millis(20);
+const COSTLY_WAITS: u32 = 16;
+
+/// The latest waits on one primary.
+#[derive(Default)]
+pub(crate) struct History {
+    slow_time: Duration,
+    costly_waits: u32,
+}
+
+/// The wait of one batch.
+pub(crate) struct Wait<'a> {
+    state: &'a NodeState,
+    server: Option<RunId>,
+    required: u32,
+    started: Moment,
+}
+
+impl<'a> Wait<'a> {
+    /// Returns `None` if the count has fallen to 0 since the batch's jobs were submitted.
+    pub(crate) async fn begin(state: &'a NodeState, connection: &AckConnection) -> Result<Option<Self>> {
+        if !connection.is_current(state) {
+            // The address has moved to another process, which would never confirm the holds that the links acquire.
+            state.links.note_demotion();
+        }
+        let (server, required) = until_counted(state, state.config.command_timeout).await?;
+        Ok((required > 0).then(|| Self { state, server, required, started: state.clock.now() }))
+    }
+
+    /// Returns the `WAIT` that ends the batch's pipeline.
+    pub(crate) fn first_step(&self) -> Ack {
+        Ack::replicas(self.required).timeout(STEPS[0])
+    }
+
+    /// Continues from the `reply` to the first step. Succeeds if the replicas that count afterwards have the batch.
+    pub(crate) async fn finish(
+        self,
+        connection: &mut AckConnection,
+        mut reply: Result<Value, Error>,
+        history: &mut History,
+    ) -> Result<()> {
+        let state = self.state;
+        let mut ack = self.first_step();
+        let mut later_steps = STEPS[1..].iter();
+        let mut missed = Duration::ZERO;
+        loop {
+            let replicas = match read_wait(state, ack, &reply) {
+                Err(error) if error.kind == BackendErrorKind::Unsupported => {
+                    note_refused_wait(state, self.server, &error);
+                    return Ok(());
+                }
+                acknowledged => acknowledged?.replicas,
+            };
+            if replicas >= self.required {
+                self.note_success(missed, history);
+                return Ok(());
+            }
+            state.replicas.set_overdue(true);
+            missed += ack.limit();
+            // Some servers reply before the timeout.
+            state.clock.sleep_until(self.started + missed).await;
+            let Some(&step) = later_steps.next() else { return self.lower(replicas, history).await };
+            let is_too_slow = missed == SLOW_WAIT && history.slow_time + missed >= MAX_SLOW_TIME;
+            // Without a confirmation, the slow replicas can still acknowledge this batch.
+            if is_too_slow && self.lower(replicas, history).await.is_ok() {
+                return Ok(());
+            }
+            ack = ack.timeout(step);
+            let replies = connection.send(state, vec![wait_command(ack)], step).await?;
+            reply = replies.into_iter().next().ok_or_else(|| BackendError::unexpected_reply("WAIT"))?;
+        }
+    }
+
+    fn note_success(&self, missed: Duration, history: &mut History) {
+        let state = self.state;
+        let elapsed = state.clock.now().since(self.started);
+        state.replicas.set_overdue(false);
+        *state.ack_delay.lock() = elapsed;
+        history.slow_time = if missed >= SLOW_WAIT { history.slow_time + elapsed } else { Duration::ZERO };
+        let added = elapsed.saturating_sub(state.links.round_trip());
+        history.costly_waits = if added > COSTLY_WAIT { history.costly_waits.saturating_add(1) } else { 0 };
+        if history.costly_waits == COSTLY_WAITS && is_new(&state.reported.costly_replicas) {
+            info!(
+                server = state.address(),
+                "waiting for the replicas adds about {} ms to each acquisition; that includes replicas in other regions",
+                added.as_millis()
+            );
+        }
+    }
+
+    /// Lowers the count to `replicas`, if the witness confirms the primary.
+    async fn lower(&self, replicas: u32, history: &mut History) -> Result<()> {
+        let Self { state, required, .. } = *self;
+        let server = state.address();
+        state.witness.confirm(state.links.round_trip()).await.map_err(|reason| {
+            let message = format!(
+                "{replicas} of {required} replicas acknowledged, and {reason}; check the replicas of {server}"
+            );
+            BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message)
+        })?;
+        state.replicas.lower(self.server, replicas, state.clock.now());
+        *history = History::default();
+        warn!(
+            server,
+            "only {replicas} of {required} replicas acknowledge in time; locks no longer wait for the others, so a \
+             failover can lose locks until they are back"
+        );
+        Ok(())
+    }
+}
