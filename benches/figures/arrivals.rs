@@ -6,7 +6,7 @@ use crate::measure::{Failure, Results};
 pub(super) const PEERS: [&str; 1] = ["rslock"];
 
 /// A job could not be lost during so short a sale if it had the default lease.
-const BASE: Settings = Settings { seconds: 3, job_lease: 3, patience: 4, ..Settings::DEFAULT };
+pub(super) const BASE: Settings = Settings { seconds: 3, job_lease: 3, patience: 4, ..Settings::DEFAULT };
 
 /// Each sale's subject and its calls per second.
 const SALES: [(Subject, u32); 6] = [

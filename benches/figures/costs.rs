@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use leasehold::{Ack, Client, Error, Lock, QuorumClient};
-use leasehold_testkit::{Replicated, Sentinel, Server};
+use leasehold::{Client, Error, Lock, QuorumClient};
+use leasehold_testkit::{Sentinel, Server};
 
 use crate::measure::Better::Lower;
 use crate::measure::{Failure, NO_BINARY, Results, Table, percentile, start_server};
@@ -40,10 +40,6 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let group = Sentinel::start(1).await.ok_or(NO_BINARY)?;
     let client = Client::builder(&group.url()).prefix(group.prefix()).connect().await?;
     pairs.push(("Lock with Sentinel and one replica", lock_pair(client.lock("lock")?)));
-    let replicated = Replicated::start(1).await.ok_or(NO_BINARY)?;
-    let builder =
-        Client::builder(&replicated.url()).prefix(replicated.prefix()).acknowledge(Ack::replicas(1));
-    pairs.push(("Lock acknowledged by one replica", lock_pair(builder.connect().await?.lock("lock")?)));
     let mut members = Vec::new();
     for _ in 0..5 {
         members.push(Server::dedicated().await);

@@ -11,7 +11,7 @@ pub(super) const PEERS: [&str; 1] = ["rslock"];
 const BASE: Settings = Settings { seconds: 4, job_lease: 3, patience: 3, ..Settings::DEFAULT };
 const FLEET: Settings = Settings { clients: 50, rate: 5_000, ..BASE };
 /// The start overloads the server. The sale is long enough to show whether the locks recover.
-const OVERLOAD: Settings = Settings {
+pub(super) const OVERLOAD: Settings = Settings {
     rate: 6_000,
     names: 50,
     hold: Some(50),

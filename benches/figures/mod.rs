@@ -12,6 +12,8 @@ mod loss;
 mod orders;
 mod overload;
 mod peers;
+mod replica_overload;
+mod replica_pairs;
 mod sale;
 mod server_cost;
 mod suite;
@@ -52,7 +54,7 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 12] = [
+pub(crate) const BENCHMARKS: [Benchmark; 14] = [
     Benchmark::new("peers_delayed", 310, |results| Box::pin(peers::delayed(results))).installing(),
     Benchmark::new("peers_loopback", 280, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
@@ -62,6 +64,9 @@ pub(crate) const BENCHMARKS: [Benchmark; 12] = [
     Benchmark::new("orders", 320, |results| Box::pin(orders::measure(results))).beside(&orders::PEERS),
     Benchmark::new("server_cost", 160, |results| Box::pin(server_cost::measure(results)))
         .beside(&server_cost::PEERS),
+    Benchmark::new("replica_pairs", 90, |results| Box::pin(replica_pairs::measure(results)))
+        .beside(&replica_pairs::PEERS),
+    Benchmark::new("replica_overload", 170, |results| Box::pin(replica_overload::measure(results))),
     Benchmark::new("held", 60, |results| Box::pin(held::measure(results))),
     Benchmark::new("waiting", 130, |results| Box::pin(waiting::measure(results))),
     Benchmark::new("capacity", 65, |results| Box::pin(capacity::measure(results))),

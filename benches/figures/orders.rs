@@ -8,7 +8,7 @@ use crate::measure::{Band, Cell, Curves, Failure, Results, Scale, Table, format_
 pub(super) const PEERS: [&str; 1] = ["rslock"];
 
 /// The server's share of a core, in percent. With more, the clients could not overload it on two cores.
-const SERVER_CPU: u8 = 16;
+pub(super) const SERVER_CPU: u8 = 16;
 /// The same for each of three shards.
 const SHARD_CPU: u8 = 8;
 
@@ -16,9 +16,10 @@ const STEADY_RATES: [u32; 4] = [1_000, 5_000, 10_000, 20_000];
 const STALL_RATES: [u32; 3] = [2_000, 5_000, 10_000];
 
 /// A job could not be lost during so short a sale if it had the default lease.
-const STEADY: Settings = Settings { seconds: 5, job_lease: 3, patience: 2, ..Settings::DEFAULT };
+pub(super) const STEADY: Settings = Settings { seconds: 5, job_lease: 3, patience: 2, ..Settings::DEFAULT };
 /// The stall alone must not end a job.
-const STALLED: Settings = Settings { seconds: 12, stall: Some(3), stall_at: Some(2), job_lease: 9, ..STEADY };
+pub(super) const STALLED: Settings =
+    Settings { seconds: 12, stall: Some(3), stall_at: Some(2), job_lease: 9, ..STEADY };
 
 const QUICK_LOADS: [Settings; 2] = [
     Settings { rate: 500, seconds: 1, ..STEADY },

@@ -18,8 +18,8 @@ const CLIENTS: u32 = 4;
 const HOLD: Duration = Duration::from_millis(5);
 const LIMIT: Duration = Duration::from_millis(250);
 const ROUND: Duration = Duration::from_secs(2);
-const LOADS: [u32; 4] = [1, 2, 5, 20];
-const ROUND_TRIP: Duration = Duration::from_micros(500);
+pub(super) const LOADS: [u32; 4] = [1, 2, 5, 20];
+pub(super) const ROUND_TRIP: Duration = Duration::from_micros(500);
 
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let server = start_server(results).await;
@@ -41,7 +41,7 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
 }
 
 /// Returns a table with the throughput at each load, then the errors and refusals at all loads together.
-fn empty_table(loads: &[u32]) -> Table {
+pub(super) fn empty_table(loads: &[u32]) -> Table {
     let titles: Vec<_> = loads.iter().map(|load| format!("Load {load}")).collect();
     let mut columns: Vec<_> = titles.iter().map(|title| (title.as_str(), "/s", Higher)).collect();
     columns.extend([("Errors", "", Lower), ("Calls that gave up", "", Lower)]);
@@ -49,7 +49,7 @@ fn empty_table(loads: &[u32]) -> Table {
 }
 
 /// Runs a round at each load, and returns the library's row of the table.
-async fn sweep(peer: Peer, url: &str, loads: &[u32]) -> Result<Vec<f64>, Failure> {
+pub(super) async fn sweep(peer: Peer, url: &str, loads: &[u32]) -> Result<Vec<f64>, Failure> {
     peer.prepare().await?;
     let mut drivers = Vec::new();
     for _ in 0..CLIENTS {

@@ -11,6 +11,8 @@ pub(crate) struct Info {
     pub(crate) cpu_time: f64,
     /// The number of commands, including those that scripts ran.
     pub(crate) commands: f64,
+    /// The number of `WAIT` commands.
+    pub(crate) waits: f64,
 }
 
 /// Runs `INFO`.
@@ -23,5 +25,8 @@ pub(crate) async fn info(admin: &mut Admin) -> Info {
         memory: number(line("used_memory")),
         cpu_time: number(line("used_cpu_user")) + number(line("used_cpu_sys")),
         commands: calls.map(|(_, fields)| number(fields.split(',').next())).sum(),
+        waits: number(
+            line("cmdstat_wait").and_then(|fields| fields.strip_prefix("calls=")?.split(',').next()),
+        ),
     }
 }

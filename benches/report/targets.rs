@@ -17,6 +17,7 @@ const CLUSTER_ORDERS: &str = "orders, cluster";
 const ARRIVALS: &str = "arrivals, one server";
 const FLEETS: &str = "fleets, one server";
 const OVERLOAD: &str = "overload, 0.5 ms";
+const REPLICA: &str = "replica, pair";
 const CAPACITY: &str = "capacity";
 const SERVER_COST: &str = "server cost";
 
@@ -93,6 +94,9 @@ const TARGETS: &[Target] = &[
         .cause(LISTED),
     Target::new("Holds with 20 times too many callers", [OVERLOAD, OWN, "Load 20"], AtLeast(0.75))
         .versus_best(),
+    // With a replica
+    Target::new("Time of a pair with a replica", [REPLICA, OWN, "1 task"], AtMost(1.0)).versus("redisson"),
+    Target::new("The same for 64 tasks", [REPLICA, OWN, "64 tasks"], AtMost(0.5)).versus("redisson"),
     // Sizing. The limits of a server are the half that the page advises to plan for.
     Target::new(
         "Commands of a concurrent pair",

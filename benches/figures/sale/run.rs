@@ -1,10 +1,11 @@
 //! Starts the servers and the drivers of a sale, and runs it.
 
+use std::slice;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use leasehold::Client;
-use leasehold_testkit::{Cluster, Server};
+use leasehold_testkit::{Cluster, Replicated, Server};
 use tokio::time::{Instant, sleep_until};
 
 use super::outcome::Outcome;
@@ -33,6 +34,10 @@ pub(crate) async fn measure(settings: Settings) -> Result<Outcome, Failure> {
         let shard = cluster.primary_of(TAG).await;
         let url = shard.admin_url().replacen("://", "-cluster://", 1);
         measure_on(settings, shard, cluster.nodes(), &url).await
+    } else if settings.replicas > 0 {
+        let replicated = Replicated::start(settings.replicas.into()).await.ok_or(NO_BINARY)?;
+        let primary = replicated.primary();
+        measure_on(settings, primary, slice::from_ref(primary), &primary.admin_url()).await
     } else {
         let servers = [Server::dedicated().await];
         measure_on(settings, &servers[0], &servers, &servers[0].admin_url()).await

@@ -29,6 +29,9 @@ pub(crate) struct Settings {
     /// Use a cluster of three shards
     #[arg(long)]
     pub(crate) cluster: bool,
+    /// Give the server this many replicas, which are neither limited nor stalled
+    #[arg(long, value_name = "COUNT", default_value_t = Self::DEFAULT.replicas, conflicts_with = "cluster")]
+    pub(crate) replicas: u8,
     /// Limit the server, or each shard, to this share of a core
     #[arg(long, value_name = "PERCENT", value_parser = value_parser!(u8).range(1..100))]
     pub(crate) server_cpu: Option<u8>,
@@ -81,6 +84,7 @@ impl Settings {
         rate: 1,
         seconds: 10,
         cluster: false,
+        replicas: 0,
         server_cpu: None,
         clients: 4,
         processes: 1,

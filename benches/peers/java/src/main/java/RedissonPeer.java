@@ -1,9 +1,12 @@
+import java.net.URI;
+import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.Lock;
 import org.redisson.Redisson;
 import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
+import org.redisson.config.SentinelServersConfig;
 
 /**
  * Redisson's RLock, or its fair lock. Its watchdog renews only locks that are taken without a lease, with a lease that
@@ -20,10 +23,33 @@ final class RedissonPeer implements Driver.Peer {
 
     RedissonPeer(String url, long lease, boolean fair) {
         Config config = new Config().setLockWatchdogTimeout(lease);
-        config.useSingleServer().setAddress(url);
+        if (url.startsWith("redis-sentinel://")) {
+            useSentinels(config, URI.create(url));
+        } else {
+            config.useSingleServer().setAddress(url);
+        }
         this.client = Redisson.create(config);
         this.fair = fair;
         this.lease = lease;
+    }
+
+    /** Takes the addresses and the logins from a URL in leasehold's syntax. All other settings keep their defaults. */
+    private static void useSentinels(Config config, URI url) {
+        Map<String, String> options = new HashMap<>();
+        for (String option : url.getQuery().split("&")) {
+            String[] nameAndValue = option.split("=");
+            options.put(nameAndValue[0], nameAndValue[1]);
+        }
+        String[] loginAndHosts = url.getAuthority().split("@");
+        String[] login = loginAndHosts[0].split(":");
+        config.setUsername(login[0]).setPassword(login[1]);
+        SentinelServersConfig sentinels = config.useSentinelServers()
+                .setMasterName(options.get("sentinelServiceName"))
+                .setSentinelUsername(options.get("sentinelUsername"))
+                .setSentinelPassword(options.get("sentinelPassword"));
+        for (String host : loginAndHosts[1].split(",")) {
+            sentinels.addSentinelAddress("redis://" + host);
+        }
     }
 
     @Override
