@@ -34,7 +34,7 @@ use crate::types::{Error, Topology};
 /// | `db=N` | The database, 0 to 255 |
 /// | `ssl=true`, `tls=true` | TLS, like `rediss://`. The value can be `true`, `yes`, `1`, `false`, `no` or `0`. |
 /// | `topology=…` | `auto`, `standalone`, `sentinel`, `cluster` or `proxy`; see [`Topology`] |
-/// | `replicas=N` | The number of replicas that must [acknowledge](crate::ClientBuilder::acknowledge) a hold |
+/// | `replicas=N` | The number of replicas that must [acknowledge](crate::ClientBuilder::acknowledge) a hold. `0` turns that off. |
 /// | `node=host:port` | Another cluster node or Sentinel. It can be repeated. |
 /// | `sentinelServiceName=…`, `sentinelMasterId=…`, `#name` | The name under which the Sentinels monitor the primary |
 /// | `sentinelUsername=…`, `sentinelPassword=…` | The login for the Sentinels. Also percent-encode `&`. |
@@ -102,7 +102,7 @@ impl ConnectionInfo {
         self.0.route.topology()
     }
 
-    /// Returns the number of replicas that must acknowledge a hold, if the URL specifies it.
+    /// Returns the number of replicas that must acknowledge a hold, if the URL specifies it. Zero turns that off.
     #[must_use]
     pub fn replicas(&self) -> Option<u32> {
         self.0.route.replicas

@@ -39,7 +39,7 @@ impl Lock {
     /// it returns `Ok`. [`Ran::record`] is then an error of the kind [`ErrorKind::Stopped`].
     ///
     /// **The work can still succeed twice:** if the process crashes or loses the lock between the work and its record,
-    /// or if a failover or eviction loses the record. [`acknowledge`](crate::ClientBuilder::acknowledge) also covers
+    /// or if a failover or eviction loses the record. [Replica acknowledgement](crate::Ack) also covers
     /// the record. Where a repetition would do harm, make the work idempotent.
     ///
     /// [`max_wait`](Self::max_wait) limits the time until the lock is held. A caller that fails with [`ErrorKind::Busy`]

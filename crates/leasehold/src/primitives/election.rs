@@ -234,7 +234,7 @@ impl Election {
 
     /// Reads the current leader, if there is one. Sends one command.
     ///
-    /// A leader that has crashed is reported until its lease expires. Without [acknowledgement](crate::Ack), a failover
+    /// A leader that has crashed is reported until its lease expires. Unless [acknowledgement](crate::Ack) covers it, a failover
     /// just after the election can keep the hold but lose the value. There is then no leader to report until the leader
     /// restores it, within one lease.
     ///

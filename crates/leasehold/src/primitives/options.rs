@@ -42,7 +42,7 @@ impl Lock {
     /// - A connected client returns at most four round trips later, or five on a quorum. A multi-lock needs one more for
     ///   each remaining lock.
     /// - A server that does not reply extends the call by at most 0.5 s and five round trips, plus the
-    ///   [acknowledgement's timeout](crate::Ack::timeout) if replicas must acknowledge. The 0.5 s do not include time in
+    ///   [acknowledgement's timeout](crate::Ack::timeout) if the count of replicas is fixed. The 0.5 s do not include time in
     ///   which the caller's runtime is blocked or short of CPU time.
     /// - A server that is late with this call's reply, but answers other requests, gets up to one
     ///   [command timeout](crate::ClientBuilder::command_timeout) more.
@@ -168,7 +168,7 @@ impl Lock {
     /// that is at least as long.
     /// It also blocks the retry of a failed run, so prefer [`once`](Self::once), which records the result.
     ///
-    /// With [acknowledgement](crate::ClientBuilder::acknowledge), the release waits until the replicas have the
+    /// If the client [waits for replicas](crate::Ack), the release waits until they have the
     /// reservation. If they do not, its outcome is [`Unknown`](crate::Outcome::Unknown), and the client keeps trying.
     ///
     /// # Errors
