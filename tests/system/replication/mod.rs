@@ -1,4 +1,9 @@
 //! Tests against real primaries and their replicas.
 
 mod acknowledgement;
+mod deployment;
+mod failover;
+mod holds;
+mod lost_replica;
 mod refusals;
+mod rolling_restart;

@@ -7,7 +7,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use leasehold::{Client, Outcome};
+use leasehold::{Ack, Client, ClientBuilder, ErrorKind, Outcome};
 use leasehold_testkit::{Admin, eventually, skip_optional};
 use leasehold_tests::{Limited, acquire_free, ms, until_push_works, wait_for_waiters};
 use tokio::time::{sleep, timeout};
@@ -48,9 +48,12 @@ impl Kvrocks {
         Some(server)
     }
 
+    fn builder(&self) -> ClientBuilder {
+        Client::builder(&format!("redis://:{PASSWORD}@{}", self.address)).lease(Duration::from_secs(600))
+    }
+
     async fn client(&self) -> Client {
-        let builder = Client::builder(&format!("redis://:{PASSWORD}@{}", self.address));
-        builder.lease(Duration::from_secs(600)).connect().await.unwrap()
+        self.builder().connect().await.unwrap()
     }
 
     async fn call(&self, command: &[&str]) {
@@ -128,6 +131,26 @@ async fn value_of_another_library_is_respected() {
     server.call(&["SET", "a", "theirs", "PX", "600000"]).await;
     let attempt = server.client().await.lock("a").unwrap().no_wait().acquire().await;
     assert!(attempt.is_busy());
+}
+
+/// Kvrocks refuses `WAIT` with a count of 0, and lists its replicas without a state.
+#[tokio::test]
+async fn a_replica_acknowledges_holds() {
+    let (Some(primary), Some(replica)) = (Kvrocks::start().await, Kvrocks::start().await) else { return };
+    let (host, port) = primary.address.split_once(':').unwrap();
+    replica.call(&["CONFIG", "SET", "masterauth", PASSWORD]).await;
+    replica.call(&["SLAVEOF", host, port]).await;
+    let strict = primary.builder().acknowledge(Ack::replicas(1)).connect().await.unwrap();
+    let _first = timeout(TIMEOUT, strict.lock("a").unwrap().acquire()).await.unwrap().unwrap();
+    let default = primary.client().await;
+    let _second = acquire_free(&default.lock("b").unwrap()).await;
+    assert_eq!(default.health().await.replicas(), 1);
+
+    drop(replica);
+    let error = strict.lock("c").unwrap().no_wait().acquire().await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
+    let _third = acquire_free(&default.lock("d").unwrap()).await;
+    assert_eq!(default.health().await.replicas(), 0);
 }
 
 /// The listing reads such a name through a script, in which the errors of Kvrocks have no code.
