@@ -9,7 +9,7 @@ use leasehold_fencing::{IssueError, Issuer};
 use tracing::{info, warn};
 
 use crate::args::{FenceCommand, TokenArg};
-use crate::connect::{self, RawConnection};
+use crate::connect;
 use crate::exit::{self, ExitResult, Failure};
 use crate::name::{Reading, readings};
 use crate::settings::{Acknowledgement, Settings};
@@ -18,9 +18,6 @@ use crate::text::print_line;
 /// How long a counter written by `fence raise` is kept if no token is issued. The lock's clients may use
 /// plain tokens, which would restart at 1 if the counter expired first.
 const KEEP_RAISED: Duration = Duration::from_secs(24 * 3600);
-
-/// How long `fence raise` waits for the replicas, in milliseconds.
-const WAIT_MS: &str = "1000";
 
 pub(crate) async fn fence(settings: &Settings, command: &FenceCommand) -> ExitResult {
     let token = match command {
@@ -37,8 +34,8 @@ async fn show(settings: &Settings, typed: &str) -> Result<Option<u64>, Failure> 
     for Reading { name, .. } in readings(&settings.prefix, typed) {
         let key = format!("{}{name}", settings.prefix);
         let token = match on_owner(settings, async |issuer| issuer.current(&key).await).await? {
-            (Some(token), _) => Some(token),
-            (None, _) => holder_token(settings, &name).await?,
+            Some(token) => Some(token),
+            None => holder_token(settings, &name).await?,
         };
         if token.is_some() {
             if name != typed {
@@ -52,21 +49,15 @@ async fn show(settings: &Settings, typed: &str) -> Result<Option<u64>, Failure> 
 
 /// Raises the counter of every reading of the name, and returns that of the literal one. An idle lock has no key that
 /// could show which one is meant, and a higher token is always safe.
-async fn raise(
-    settings: &Settings,
-    typed: &str,
-    at_least: &TokenArg,
-) -> Result<Option<u64>, Failure> {
+async fn raise(settings: &Settings, typed: &str, at_least: &TokenArg) -> Result<Option<u64>, Failure> {
     let mut keys = Vec::new();
     let mut counters = Vec::new();
     for Reading { name, .. } in readings(&settings.prefix, typed) {
         let key = format!("{}{name}", settings.prefix);
-        let (counter, connection) = on_owner(settings, async |issuer| {
-            issuer.raise(&key, at_least.sequence).await
-        })
-        .await?;
-        if let Acknowledgement::Strict(count) = settings.acknowledgement {
-            wait_for_replicas(&connection, count).await?;
+        let counter = on_owner(settings, async |issuer| issuer.raise(&key, at_least.sequence).await).await?;
+        if settings.acknowledgement != Acknowledgement::Off {
+            wait_for_replicas(settings, &name).await?;
+            ensure_still_raised(settings, &key, at_least.sequence).await?;
         }
         if counter > at_least.sequence {
             info!("the counter of {key} is already higher, and was not changed");
@@ -77,49 +68,36 @@ async fn raise(
         counters.push(counter);
     }
     if let Some(resource) = &at_least.key
-        && !readings("", resource)
-            .iter()
-            .any(|reading| keys.contains(&reading.name))
+        && !readings("", resource).iter().any(|reading| keys.contains(&reading.name))
     {
-        warn!(
-            "the token is for {resource}, whose counter was not raised; use that name without --prefix"
-        );
+        warn!("the token is for {resource}, whose counter was not raised; use that name without --prefix");
     }
     Ok(counters.first().copied())
 }
 
-/// Runs `operation` on the primary that has the counter, and returns the connection to it.
+/// Runs `operation` on the primary that has the counter.
 ///
 /// The operation is sent to every primary at once. In a cluster, all but the owner reply with `MOVED`.
 async fn on_owner<T>(
     settings: &Settings,
     operation: impl AsyncFn(&Issuer) -> Result<T, IssueError>,
-) -> Result<(T, RawConnection), Failure> {
+) -> Result<T, Failure> {
     let (_, primaries) = connect::discover(settings).await?;
     let attempt = async |primary| {
         let connection = connect::raw(settings, primary).await?;
         let issuer = Issuer::new(connection.client())
             .timeout(connect::raw_timeout(settings))
             .keep_counters(KEEP_RAISED);
-        let issuer = if settings.redisson {
-            issuer.redisson()
-        } else {
-            issuer
-        };
+        let issuer = if settings.redisson { issuer.redisson() } else { issuer };
         match operation(&issuer).await {
-            Ok(result) => Ok(Some((result, connection))),
+            Ok(result) => Ok(Some(result)),
             Err(IssueError::Server(error)) if is_redirection(error.details()) => Ok(None),
             Err(error) => Err(Failure::from(error)),
         }
     };
-    let mut attempts = primaries
-        .iter()
-        .map(attempt)
-        .collect::<FuturesUnordered<_>>();
-    let mut failure = Failure::new(
-        exit::UNAVAILABLE,
-        "the counter's slot is being migrated; try again later",
-    );
+    let mut attempts = primaries.iter().map(attempt).collect::<FuturesUnordered<_>>();
+    let mut failure =
+        Failure::new(exit::UNAVAILABLE, "the counter's slot is being migrated; try again later");
     while let Some(outcome) = attempts.next().await {
         match outcome {
             Ok(Some(done)) => return Ok(done),
@@ -136,20 +114,20 @@ fn is_redirection(error: &str) -> bool {
     error.starts_with("MOVED ") || error.starts_with("ASK ")
 }
 
-/// Waits until `required` replicas have the writes of `connection`.
-async fn wait_for_replicas(connection: &RawConnection, required: u32) -> Result<(), Failure> {
-    if required == 0 {
-        return Ok(());
-    }
-    let count = connection
-        .call(&["WAIT", &required.to_string(), WAIT_MS])
-        .await?
-        .as_u64()
-        .unwrap_or(0);
-    if count < u64::from(required) {
-        let text = format!(
-            "{count} of {required} replicas acknowledged the counter; a failover can lower it again"
-        );
+/// Waits until the replicas have the counter of the lock `name`, even if an earlier command wrote it.
+async fn wait_for_replicas(settings: &Settings, name: &str) -> Result<(), Failure> {
+    let wait = async { Ok(connect::client(settings).await?.__wait_for_replicas(name).await?) };
+    wait.await.map_err(|Failure { code, text }| {
+        Failure::new(code, format!("a failover can lower the counter again: {text}"))
+    })
+}
+
+/// After a failover, the replicas that acknowledged are those of the new primary, which may lack the raised counter.
+async fn ensure_still_raised(settings: &Settings, key: &str, at_least: u64) -> Result<(), Failure> {
+    let counter = on_owner(settings, async |issuer| issuer.current(key).await).await?;
+    if counter.unwrap_or(0) < at_least {
+        let text =
+            format!("the counter of {key} is lower again, probably after a failover; run the command again");
         return Err(Failure::new(exit::UNAVAILABLE, text));
     }
     Ok(())

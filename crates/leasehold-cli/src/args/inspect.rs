@@ -276,7 +276,7 @@ pub(crate) enum FenceCommand {
     /// Details:
     ///
     /// The server keeps the raised counter for a day, or until it issues the next token. The numbered permits of one
-    /// name share a counter.
+    /// name share a counter. The command waits for the replicas as a lock does, even if the counter is already higher.
     ///
     /// You can also give the resource that a token names as NAME. If NAME starts with the prefix or ends with #NUMBER,
     /// it may be such a resource, so the command also raises the counter that this resource uses.

@@ -61,11 +61,13 @@ pub(crate) struct Server {
 
     /// Number of replicas that must acknowledge a lock
     ///
-    /// This applies to each acquisition and renewal. A lock is certain to survive a failover only if N is the number of
-    /// all replicas of its primary. [default: replicas in the URL, or 0]
+    /// By default, each acquisition and renewal waits for all replicas that the primary has. If one fails, locks pause
+    /// for about 2 s and then continue without it. `leasehold doctor` says what a failover guarantees. 0 turns the wait
+    /// off, so a failover can let two jobs run at once. [default: replicas in the URL, or all working replicas]
     ///
-    /// While fewer than N replicas are available, no job starts, and running jobs are terminated when their lease ends.
-    /// A replica is missing after every failover. The URL's replicas parameter overrides the configuration file.
+    /// Any other N is strict. While fewer than N replicas are available, as after every failover, no job starts, and
+    /// running jobs are terminated when their lease ends. A lock is certain to survive a failover only if N is the number
+    /// of all replicas of its primary. The URL's replicas parameter overrides the configuration file.
     #[arg(
         long, global = true, value_name = "N", value_parser = value::count, env = "LEASEHOLD_REPLICAS",
         hide_env_values = true

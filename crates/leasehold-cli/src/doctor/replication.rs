@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use leasehold::__failover::{HeldBy, LOST_REPLICA_PAUSE};
+
 use super::finding::{Finding, Grade};
 use super::server_info::ServerInfo;
 use super::test_write::TestWrite;
@@ -13,9 +15,6 @@ const MAX_DELAY: Duration = Duration::from_millis(20);
 
 /// By default, a client stops waiting for replicas that keep taking longer than this.
 const SLOW_REPLICA: Duration = Duration::from_millis(500);
-
-/// The shortest lease with which a job outlasts the wait for a replica that has failed.
-const MIN_LEASE: Duration = Duration::from_secs(9);
 
 /// The servers that a client asks before it stops waiting for a replica.
 #[derive(Debug, Clone, Copy)]
@@ -55,8 +54,8 @@ pub(super) fn check(
 
 fn replicas(primary: &ServerInfo, acknowledgement: Acknowledgement) -> Finding {
     const WHAT: &str = "replicas";
-    const RESTORE: &str = "a failover to a replica that is behind can lose locks: restore it, or shut it down and \
-        run SENTINEL RESET or CLUSTER FORGET if that applies";
+    const RESTORE: &str = "a failover to a replica that is behind can lose locks: restore it, or remove it; \
+        Sentinels remember a removed one until SENTINEL RESET, and a cluster until CLUSTER FORGET";
     let all = primary.replica_count();
     let acknowledged = primary.test_write.count();
     match (acknowledgement, &primary.test_write) {
@@ -115,10 +114,11 @@ fn replica_delay(delay: Duration) -> Finding {
 fn lease_length(lease: Duration) -> Finding {
     const WHAT: &str = "lease";
     let length = format_duration(lease);
-    if lease >= MIN_LEASE {
+    let needed = HeldBy::Command.lease(LOST_REPLICA_PAUSE);
+    if lease >= needed {
         return Finding::ok(WHAT, format!("{length}, which outlasts the wait for a failed replica"));
     }
-    let advice = format!("a job can lose its lock when a replica fails: use --ttl {}s", MIN_LEASE.as_secs());
+    let advice = format!("a job can lose its lock when a replica fails: use --ttl {}s", needed.as_secs());
     Finding::warn(WHAT, length, advice)
 }
 
@@ -167,7 +167,7 @@ mod tests {
     fn grades(acknowledgement: Acknowledgement, count: u32, delay: Duration) -> [Grade; 2] {
         let test_write = TestWrite::Acknowledged { count, delay };
         let primary = ServerInfo { known_replicas: 2, test_write, ..ServerInfo::default() };
-        let findings = check(&primary, acknowledgement, Witnesses::None, MIN_LEASE);
+        let findings = check(&primary, acknowledgement, Witnesses::None, Duration::from_secs(30));
         [findings[0].grade, findings[findings.len() - 1].grade]
     }
 

@@ -41,14 +41,10 @@ impl Address {
 pub(super) fn has_password(url: &str) -> bool {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     // A password that was not encoded can have a slash or an `@` in it.
-    let credentials = rest
-        .rsplit_once('@')
-        .and_then(|(credentials, _)| credentials.split_once(':'));
+    let credentials = rest.rsplit_once('@').and_then(|(credentials, _)| credentials.split_once(':'));
     // Other clients accept `?password=`, `?sentinelPassword=`, `host,password=` and the like.
-    let mut parameters = rest
-        .split(['?', '&', ';', ',', '#'])
-        .skip(1)
-        .filter_map(|pair| pair.split_once('='));
+    let mut parameters =
+        rest.split(['?', '&', ';', ',', '#']).skip(1).filter_map(|pair| pair.split_once('='));
     credentials.is_some_and(|(_, password)| !password.is_empty())
         || parameters.any(|(name, value)| {
             let name = name.to_ascii_lowercase();
@@ -63,11 +59,8 @@ fn config_error(message: String) -> Failure {
 /// As for `redis-cli`, a host name alone is enough. The library needs a scheme or a port.
 fn with_scheme(url: &str) -> String {
     let url = clean(url);
-    let scheme = if url.contains("://") || url.contains("unix:/") || url.starts_with('/') {
-        ""
-    } else {
-        "redis://"
-    };
+    let scheme =
+        if url.contains("://") || url.contains("unix:/") || url.starts_with('/') { "" } else { "redis://" };
     format!("{scheme}{url}")
 }
 
@@ -86,35 +79,22 @@ pub(super) fn parse(url: &str, tls: &Tls) -> Result<Address, Failure> {
     let mut identity = None;
     if let Some(ca) = &tls.ca {
         let pem = authorities.insert(input::read(FileOption::CA, ca)?);
-        info = info
-            .with_authorities(pem)
-            .map_err(|error| config_error(format!("{}: {error}", ca.display())))?;
+        info =
+            info.with_authorities(pem).map_err(|error| config_error(format!("{}: {error}", ca.display())))?;
     }
     let unpaired = || config_error("--cert and --key must be given together".to_owned());
     if let Some(cert) = &tls.cert {
         let key = tls.key.as_ref().ok_or_else(unpaired)?;
-        let pem = identity.insert((
-            input::read(FileOption::CERT, cert)?,
-            input::read(FileOption::KEY, key)?,
-        ));
+        let pem = identity.insert((input::read(FileOption::CERT, cert)?, input::read(FileOption::KEY, key)?));
         info = info
             .with_client_certificate(&pem.0, &pem.1)
-            .map_err(|error| {
-                config_error(format!("{} and {}: {error}", cert.display(), key.display()))
-            })?;
+            .map_err(|error| config_error(format!("{} and {}: {error}", cert.display(), key.display())))?;
     }
-    let config = info
-        .to_fred_node_config()
-        .map_err(|error| config_error(format!("{error} (--ca)")))?;
+    let config = info.to_fred_node_config().map_err(|error| config_error(format!("{error} (--ca)")))?;
     if config.tls.is_some() && tls.key.is_some() && tls.cert.is_none() {
         return Err(unpaired());
     }
-    Ok(Address {
-        url: with_scheme(url),
-        authorities,
-        identity,
-        info,
-    })
+    Ok(Address { url: with_scheme(url), authorities, identity, info })
 }
 
 #[cfg(test)]
@@ -123,20 +103,10 @@ mod tests {
 
     use super::*;
 
-    const NONE: Tls = Tls {
-        ca: None,
-        cert: None,
-        key: None,
-    };
+    const NONE: Tls = Tls { ca: None, cert: None, key: None };
 
     fn host(url: &str) -> String {
-        match parse(url, &NONE)
-            .unwrap()
-            .info
-            .to_fred_config()
-            .unwrap()
-            .server
-        {
+        match parse(url, &NONE).unwrap().info.to_fred_config().unwrap().server {
             ServerConfig::Centralized { server } => format!("{}|{}", server.host, server.port),
             ServerConfig::Unix { path } => path.display().to_string(),
             _ => panic!("{url}"),
@@ -164,10 +134,7 @@ mod tests {
     fn rejects_bad_urls_without_printing_the_password() {
         for (url, expected) in [
             ("redis-cluster://u:s3cret@h?shard=1", "`shard`"),
-            (
-                "redis-sentinel://h?sentinelServiceName=m&sentinelPassword=s3cret&pool=1",
-                "%26",
-            ),
+            ("redis-sentinel://h?sentinelServiceName=m&sentinelPassword=s3cret&pool=1", "%26"),
             ("http://u:s3cret@h", "unknown scheme"),
             ("redis://u:s3cret@h:port", "not understood"),
             ("", "is empty"),
@@ -191,13 +158,7 @@ mod tests {
         ] {
             assert!(has_password(url), "{url}");
         }
-        for url in [
-            "redis://h:6379",
-            "redis://u@h",
-            "h:7",
-            "/run/a@b",
-            "redis://u:@h",
-        ] {
+        for url in ["redis://h:6379", "redis://u@h", "h:7", "/run/a@b", "redis://u:@h"] {
             assert!(!has_password(url), "{url}");
         }
     }

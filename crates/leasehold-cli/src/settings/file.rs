@@ -13,10 +13,7 @@ use crate::text::{clean, is_padding, parse_duration};
 use crate::{args, redact};
 
 /// The contents of the configuration file. Keys are the long option names, with `-` or `_`.
-#[expect(
-    clippy::struct_field_names,
-    reason = "fields are named after the options"
-)]
+#[expect(clippy::struct_field_names, reason = "fields are named after the options")]
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub(crate) struct File {
@@ -59,38 +56,22 @@ impl File {
         if let Some(path) = explicit {
             return Self::parse(path, input::read_limited(path));
         }
-        let dir = |name| {
-            std::env::var_os(name)
-                .filter(|dir| !dir.is_empty())
-                .map(PathBuf::from)
-        };
+        let dir = |name| std::env::var_os(name).filter(|dir| !dir.is_empty()).map(PathBuf::from);
         let home = dir("XDG_CONFIG_HOME").or_else(|| Some(dir("HOME")?.join(".config")));
         let dirs = home.into_iter().chain([PathBuf::from("/etc")]);
         let mut inaccessible = None;
         for path in dirs.map(|dir| dir.join("leasehold.toml")) {
             match input::read_limited(&path) {
-                Err(error)
-                    if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
+                Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
                 // A process manager that changes the user often leaves `HOME` as it was.
                 Err(_) if is_in_inaccessible_directory(&path) => {
-                    tracing::debug!(
-                        "skipping {}: permission to look for it is denied",
-                        path.display()
-                    );
+                    tracing::debug!("skipping {}: permission to look for it is denied", path.display());
                     inaccessible.get_or_insert(path);
                 }
-                read => {
-                    return Ok(Self {
-                        inaccessible,
-                        ..Self::parse(&path, read)?
-                    });
-                }
+                read => return Ok(Self { inaccessible, ..Self::parse(&path, read)? }),
             }
         }
-        Ok(Self {
-            inaccessible,
-            ..Self::default()
-        })
+        Ok(Self { inaccessible, ..Self::default() })
     }
 
     /// Removes the URL and the credentials and certificates that belong to it.
@@ -114,25 +95,11 @@ impl File {
         // toml's own message quotes the offending line, which may contain a password.
         let mut file: Self = toml::from_str(&text).map_err(|error| {
             let start = error.span().map_or(0, |span| span.start);
-            let index = text
-                .bytes()
-                .take(start)
-                .filter(|byte| *byte == b'\n')
-                .count();
+            let index = text.bytes().take(start).filter(|byte| *byte == b'\n').count();
             let cause = redact::config_error(&error);
-            Failure::new(
-                exit::CONFIG,
-                format!("{}: line {}: {cause}", path.display(), index + 1),
-            )
+            Failure::new(exit::CONFIG, format!("{}: line {}: {cause}", path.display(), index + 1))
         })?;
-        let Self {
-            password_file,
-            sentinel_password_file,
-            ca,
-            cert,
-            key,
-            ..
-        } = &mut file;
+        let Self { password_file, sentinel_password_file, ca, cert, key, .. } = &mut file;
         for value in [password_file, sentinel_password_file, ca, cert, key] {
             *value = value.take().map(|value| resolve(path, value));
         }
@@ -140,14 +107,8 @@ impl File {
         file.label = file.label.as_deref().map(args::label);
         file.path = Some(path.to_owned());
         file.empty = (text.trim().is_empty() && path.is_file()).then(|| path.to_owned());
-        let secret = file.password.is_some()
-            || file
-                .url
-                .as_deref()
-                .is_some_and(super::address::has_password);
-        if secret
-            && std::fs::metadata(path)
-                .is_ok_and(|metadata| metadata.permissions().mode() & 0o044 != 0)
+        let secret = file.password.is_some() || file.url.as_deref().is_some_and(super::address::has_password);
+        if secret && std::fs::metadata(path).is_ok_and(|metadata| metadata.permissions().mode() & 0o044 != 0)
         {
             tracing::warn!(
                 "{} contains a password and is readable by other users; run chmod 600 on it",
@@ -160,8 +121,7 @@ impl File {
 
 /// Whether the user may not even find out if `path` exists. That needs no permission on the file itself.
 fn is_in_inaccessible_directory(path: &Path) -> bool {
-    path.symlink_metadata()
-        .is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
+    path.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
 }
 
 /// Resolves a path in the configuration file `config`. A relative path starts at that file's directory, unless it
@@ -170,11 +130,7 @@ fn resolve(config: &Path, value: PathBuf) -> PathBuf {
     let value = args::expand_path(value);
     let beside = config.parent().unwrap_or(config).join(&value);
     // Joined to a directory, a misplaced secret would look like a path, and errors would show it.
-    if beside.exists() || (!value.exists() && redact::is_path(&value)) {
-        beside
-    } else {
-        value
-    }
+    if beside.exists() || (!value.exists() && redact::is_path(&value)) { beside } else { value }
 }
 
 /// Deserializes a prefix. A space in a TOML string is visible, so unlike other padding it is taken as meant.
@@ -182,8 +138,7 @@ fn prefix<'de, D: Deserializer<'de>>(value: D) -> Result<Option<String>, D::Erro
     let prefix = String::deserialize(value)?;
     let is_stray = |c| c != ' ' && is_padding(c);
     if prefix.starts_with(is_stray) || prefix.ends_with(is_stray) {
-        let message =
-            "the prefix begins or ends with a line break or invisible white space; remove it";
+        let message = "the prefix begins or ends with a line break or invisible white space; remove it";
         return Err(de::Error::custom(message));
     }
     Ok(Some(prefix))
@@ -212,13 +167,9 @@ fn count<'de, D: Deserializer<'de>>(value: D) -> Result<Option<u32>, D::Error> {
         Text(String),
         Number(u32),
     }
-    let parsed = Value::deserialize(value)
-        .ok()
-        .and_then(|value| match value {
-            Value::Text(text) => clean(&text).parse().ok(),
-            Value::Number(number) => Some(number),
-        });
-    parsed
-        .map(Some)
-        .ok_or_else(|| de::Error::custom("expected a whole number, for example 1"))
+    let parsed = Value::deserialize(value).ok().and_then(|value| match value {
+        Value::Text(text) => clean(&text).parse().ok(),
+        Value::Number(number) => Some(number),
+    });
+    parsed.map(Some).ok_or_else(|| de::Error::custom("expected a whole number, for example 1"))
 }

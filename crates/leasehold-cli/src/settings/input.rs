@@ -20,22 +20,12 @@ pub(super) struct FileOption {
 }
 
 impl FileOption {
-    pub(super) const CA: Self = Self {
-        what: "the CA file",
-        sources: "--ca, LEASEHOLD_CA or `ca`",
-    };
-    pub(super) const CERT: Self = Self {
-        what: "the certificate file",
-        sources: "--cert, LEASEHOLD_CERT or `cert`",
-    };
-    pub(super) const KEY: Self = Self {
-        what: "the key file",
-        sources: "--key, LEASEHOLD_KEY or `key`",
-    };
-    pub(super) const CONFIG: Self = Self {
-        what: "the configuration file",
-        sources: "--config or LEASEHOLD_CONFIG",
-    };
+    pub(super) const CA: Self = Self { what: "the CA file", sources: "--ca, LEASEHOLD_CA or `ca`" };
+    pub(super) const CERT: Self =
+        Self { what: "the certificate file", sources: "--cert, LEASEHOLD_CERT or `cert`" };
+    pub(super) const KEY: Self = Self { what: "the key file", sources: "--key, LEASEHOLD_KEY or `key`" };
+    pub(super) const CONFIG: Self =
+        Self { what: "the configuration file", sources: "--config or LEASEHOLD_CONFIG" };
     pub(super) const PASSWORD: Self = Self {
         what: "the password file",
         sources: "--password-file, LEASEHOLD_PASSWORD_FILE or `password-file`",
@@ -49,9 +39,7 @@ impl FileOption {
     pub(super) fn unreadable(self, path: &Path, error: &io::Error) -> Failure {
         let Self { what, sources } = self;
         let message = if redact::is_pem(&path.to_string_lossy()) {
-            format!(
-                "{sources} takes a path, not PEM text: save the text to a file and give its path"
-            )
+            format!("{sources} takes a path, not PEM text: save the text to a file and give its path")
         } else if redact::is_path(path) {
             format!("{what} {}: {error}", path.display())
         } else {
@@ -68,11 +56,7 @@ impl FileOption {
             Ok(text) => Ok(text.strip_prefix('\u{feff}').unwrap_or(text).to_owned()),
             Err(_) => Err(Failure::new(
                 exit::CONFIG,
-                format!(
-                    "{} {} is not UTF-8 text: save it as UTF-8",
-                    self.what,
-                    path.display()
-                ),
+                format!("{} {} is not UTF-8 text: save it as UTF-8", self.what, path.display()),
             )),
         }
     }
@@ -88,9 +72,7 @@ pub(super) fn read_limited(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     reader.read_to_end(&mut bytes)?;
     if reader.limit() == 0 {
-        return Err(io::Error::other(format!(
-            "it is larger than the limit of {MAX_MIB} MiB"
-        )));
+        return Err(io::Error::other(format!("it is larger than the limit of {MAX_MIB} MiB")));
     }
     Ok(bytes)
 }
@@ -106,9 +88,6 @@ pub(super) fn variable(name: &str) -> Result<Option<String>, Failure> {
         Ok(value) => Ok(Some(value).filter(|value| !clean(value).is_empty())),
         Err(VarError::NotPresent) => Ok(None),
         // Skipping it would silently select another server or password.
-        Err(VarError::NotUnicode(_)) => Err(Failure::new(
-            exit::CONFIG,
-            format!("{name} is not valid UTF-8"),
-        )),
+        Err(VarError::NotUnicode(_)) => Err(Failure::new(exit::CONFIG, format!("{name} is not valid UTF-8"))),
     }
 }

@@ -20,12 +20,7 @@ pub(crate) struct Location<'a> {
 impl<'a> Location<'a> {
     pub(crate) fn of(url: &'a ConnectionInfo) -> Self {
         let (hosts, sentinel_service, database) = url.__location();
-        Self {
-            address: url.address(),
-            hosts,
-            sentinel_service,
-            database,
-        }
+        Self { address: url.address(), hosts, sentinel_service, database }
     }
 
     fn agrees_with(&self, other: &Self) -> bool {
@@ -46,12 +41,9 @@ impl fmt::Display for Location<'_> {
 
 /// Warns if `REDIS_URL` selects other locks than the file. An application's shell often has its own `REDIS_URL`.
 pub(super) fn warn_if_replaced(file: &File, redis_url: &str) {
-    let (Some(path), Some(file_url)) = (&file.path, &file.url) else {
-        return;
-    };
+    let (Some(path), Some(file_url)) = (&file.path, &file.url) else { return };
     // An invalid URL in the file names no server, and the caller reports an invalid `REDIS_URL`.
-    let (Ok(replaced), Ok(used)) = (address::parse_url(file_url), address::parse_url(redis_url))
-    else {
+    let (Ok(replaced), Ok(used)) = (address::parse_url(file_url), address::parse_url(redis_url)) else {
         return;
     };
     let (replaced, used) = (Location::of(&replaced), Location::of(&used));

@@ -70,17 +70,8 @@ impl Settings {
     /// Resolves the settings. `matches` shows whether a value came from the command line or the environment.
     pub(crate) fn new(server: &args::Server, matches: &ArgMatches) -> Result<Self, Failure> {
         let mut file = File::read(server.config.as_deref())?;
-        let not_text = || {
-            Failure::new(
-                exit::CONFIG,
-                "the URL in --url or LEASEHOLD_URL is not valid UTF-8",
-            )
-        };
-        let url = server
-            .url
-            .as_ref()
-            .map(|url| url.to_str().ok_or_else(not_text))
-            .transpose()?;
+        let not_text = || Failure::new(exit::CONFIG, "the URL in --url or LEASEHOLD_URL is not valid UTF-8");
+        let url = server.url.as_ref().map(|url| url.to_str().ok_or_else(not_text)).transpose()?;
         if let Some(url) = url
             && matches.value_source("url") == Some(ValueSource::CommandLine)
             && address::has_password(url)
@@ -105,10 +96,7 @@ impl Settings {
         }
         if let (None, Some(path)) = (&url, &file.empty) {
             // A failed deployment can leave an empty file, and a lock on localhost excludes no other machine.
-            tracing::warn!(
-                "{} is empty, so the server is the default, {DEFAULT_URL}",
-                path.display()
-            );
+            tracing::warn!("{} is empty, so the server is the default, {DEFAULT_URL}", path.display());
         }
         if let (None, Some(path)) = (&url, &file.inaccessible) {
             // The file may exist and name the server that the other machines use.
@@ -118,12 +106,8 @@ impl Settings {
             );
         }
         // The command line and the environment take precedence over the file.
-        let password_file =
-            |path| PasswordFile::open(FileOption::PASSWORD, path).map(Password::File);
-        let password = match (
-            &server.password_file,
-            variable("LEASEHOLD_PASSWORD").transpose(),
-        ) {
+        let password_file = |path| PasswordFile::open(FileOption::PASSWORD, path).map(Password::File);
+        let password = match (&server.password_file, variable("LEASEHOLD_PASSWORD").transpose()) {
             (Some(path), _) => Some(password_file(path)?),
             (None, Some(password)) => {
                 let password = password?;
@@ -141,19 +125,13 @@ impl Settings {
             key: server.key.clone().or_else(|| file.key.clone()),
         };
         let address = address::parse(url.as_deref().unwrap_or(DEFAULT_URL), &tls)?;
-        let Config {
-            username: url_user,
-            password: url_password,
-            ..
-        } = address.info.to_fred_node_config()?;
+        let Config { username: url_user, password: url_password, .. } = address.info.to_fred_node_config()?;
         // The environment may be shared by commands that use different servers, so other URLs ignore this file.
-        let sentinel_password = (server
-            .sentinel_password_file
-            .as_ref()
-            .or(file.sentinel_password_file.as_ref()))
-        .filter(|_| address.info.topology() == Topology::Sentinel)
-        .map(|path| PasswordFile::open(FileOption::SENTINEL_PASSWORD, path))
-        .transpose()?;
+        let sentinel_password =
+            (server.sentinel_password_file.as_ref().or(file.sentinel_password_file.as_ref()))
+                .filter(|_| address.info.topology() == Topology::Sentinel)
+                .map(|path| PasswordFile::open(FileOption::SENTINEL_PASSWORD, path))
+                .transpose()?;
         if matches.value_source("sentinel_password_file") == Some(ValueSource::CommandLine)
             && sentinel_password.is_none()
         {
@@ -173,26 +151,15 @@ impl Settings {
                 TIMEOUTS.end()
             )));
         }
-        let user = server
-            .user
-            .clone()
-            .or_else(|| file.user.clone())
-            .or(url_user);
+        let user = server.user.clone().or_else(|| file.user.clone()).or(url_user);
         let user = user.filter(|user| !user.is_empty());
         // Without a password there would be no login. A `nopass` user accepts an empty one.
-        let no_password = user
-            .as_ref()
-            .filter(|user| *user != "default")
-            .map(|_| String::new());
+        let no_password = user.as_ref().filter(|user| *user != "default").map(|_| String::new());
         Ok(Self {
             user,
             password: password.or(url_password.or(no_password).map(Password::Fixed)),
             sentinel_password,
-            acknowledgement: match server
-                .replicas
-                .or(address.info.replicas())
-                .or(file.replicas)
-            {
+            acknowledgement: match server.replicas.or(address.info.replicas()).or(file.replicas) {
                 None => Acknowledgement::Automatic,
                 Some(0) => Acknowledgement::Off,
                 Some(count) => Acknowledgement::Strict(count),
@@ -202,11 +169,7 @@ impl Settings {
                 _ => file.redisson,
             },
             address,
-            prefix: server
-                .prefix
-                .clone()
-                .or_else(|| file.prefix.clone())
-                .unwrap_or_default(),
+            prefix: server.prefix.clone().or_else(|| file.prefix.clone()).unwrap_or_default(),
             timeout,
             has_timeout_option: matches.value_source("timeout") == Some(ValueSource::CommandLine),
             file,
@@ -215,12 +178,11 @@ impl Settings {
 
     /// Adds the likely cause to a refused login.
     pub(crate) fn explain(&self, mut failure: Failure) -> Failure {
-        let has_none =
-            matches!(&self.password, Some(Password::Fixed(password)) if password.is_empty());
+        let has_none = matches!(&self.password, Some(Password::Fixed(password)) if password.is_empty());
         if has_none && failure.code == exit::DENIED && failure.text.contains("password") {
-            failure.text.push_str(
-                "; no password was given: give it with --password-file or LEASEHOLD_PASSWORD",
-            );
+            failure
+                .text
+                .push_str("; no password was given: give it with --password-file or LEASEHOLD_PASSWORD");
         }
         failure
     }
@@ -228,13 +190,10 @@ impl Settings {
     /// Returns a builder for a library client.
     pub(crate) fn builder(&self) -> ClientBuilder {
         let builder = self.builder_for_reading().__for_command();
-        let builder = if self.redisson {
-            builder.redisson()
-        } else {
-            builder
-        };
+        let builder = if self.redisson { builder.redisson() } else { builder };
         match self.acknowledgement {
-            Acknowledgement::Automatic | Acknowledgement::Off => builder,
+            Acknowledgement::Automatic => builder,
+            Acknowledgement::Off => builder.acknowledge(Ack::none()),
             Acknowledgement::Strict(count) => builder.acknowledge(Ack::replicas(count)),
         }
     }
@@ -262,21 +221,14 @@ impl Settings {
     /// Returns the fred configuration for `server`, with the current password.
     pub(crate) fn config(&self, server: &ConnectionInfo) -> Result<Config, Failure> {
         let password = self.password.as_ref().map(Password::current);
-        Ok(Config {
-            username: self.user.clone(),
-            password,
-            ..server.to_fred_config()?
-        })
+        Ok(Config { username: self.user.clone(), password, ..server.to_fred_config()? })
     }
 
     /// Returns the user name and password for the Sentinels.
     pub(crate) fn sentinel_login(&self) -> (Option<String>, Option<String>) {
         let (user, password) = self.url().sentinel_credentials();
         let from_file = self.sentinel_password.as_ref().map(PasswordFile::read);
-        (
-            user.map(str::to_owned),
-            from_file.or(password.map(str::to_owned)),
-        )
+        (user.map(str::to_owned), from_file.or(password.map(str::to_owned)))
     }
 
     /// Returns the parsed URL. Its `address` is safe to display.
@@ -302,8 +254,5 @@ impl Settings {
 
 /// An empty URL is usually a missing secret, and a lock on any other server would exclude no other job.
 fn empty_url(variable: &str) -> Failure {
-    Failure::new(
-        exit::CONFIG,
-        format!("{variable} is empty; set it to the server's URL, or unset it"),
-    )
+    Failure::new(exit::CONFIG, format!("{variable} is empty; set it to the server's URL, or unset it"))
 }

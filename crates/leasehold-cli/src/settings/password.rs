@@ -46,11 +46,7 @@ impl PasswordFile {
             );
         }
         warn_if_padded(&password, path.display());
-        Ok(Self {
-            option,
-            path: path.to_owned(),
-            last: Arc::new(Mutex::new(password)),
-        })
+        Ok(Self { option, path: path.to_owned(), last: Arc::new(Mutex::new(password)) })
     }
 
     /// Reads the file again. Returns the previous password if the file is missing or empty, as it can be while it is
@@ -79,9 +75,5 @@ pub(super) fn warn_if_padded(password: &str, source: impl Display) {
 
 fn first_line(option: FileOption, path: &Path) -> Result<String, Failure> {
     let text = option.decode(path, &input::read(option, path)?)?;
-    Ok(text
-        .split(['\r', '\n'])
-        .next()
-        .unwrap_or_default()
-        .to_owned())
+    Ok(text.split(['\r', '\n']).next().unwrap_or_default().to_owned())
 }

@@ -141,6 +141,8 @@ async fn listings_merge_the_shards_and_name_an_unreachable_one() {
     assert!(jobs.code == Some(69) && jobs.err.contains(failed.address()), "{jobs:?}");
     assert_eq!(command(&cluster, &["fence", "show", &names[0]]).await.code, Some(0));
     assert_eq!(command(&cluster, &["fence", "show", &names[1]]).await.code, Some(69));
+    let raised = command(&cluster, &["fence", "raise", &names[0], "--at-least", "1"]).await;
+    assert_eq!(raised.code, Some(0), "{raised:?}");
 
     let doctor = command(&cluster, &["doctor", "--json"]).await;
     assert_eq!(doctor.code, Some(1), "{doctor:?}");

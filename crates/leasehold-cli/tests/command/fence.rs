@@ -1,8 +1,8 @@
-//! The commands that depend on how long a fence counter is kept.
+//! The commands that depend on how long a fence counter is kept, and on its replication.
 
 use std::time::Duration;
 
-use leasehold_testkit::Server;
+use leasehold_testkit::{Fault, Proxy, Replicated, Server};
 
 use crate::support::{client, execute, leasehold};
 
@@ -35,6 +35,35 @@ async fn raise_keeps_a_new_counter_for_a_day_and_a_plain_one_forever() {
     admin.call(&["SET", &counter, "7"]).await;
     raise().await;
     assert_eq!(admin.call(&["PTTL", &counter]).await.int(), -1);
+}
+
+/// The second call writes no counter, and from Redis 7.2 `WAIT` covers only the writes of its own connection.
+#[tokio::test]
+async fn raise_fails_every_time_while_a_required_replica_is_frozen() {
+    let Some(group) = Replicated::start(1).await else { return };
+    let arguments = ["fence", "raise", "orders", "--at-least", "500", "--replicas", "1"];
+    group.replicas()[0].pause().await;
+    for attempt in 1..=2 {
+        let output = execute(&mut leasehold(group.primary(), &arguments)).await;
+        assert_eq!(output.code, Some(69), "attempt {attempt}: {output:?}");
+        assert!(output.err.contains("0 of 1 replicas acknowledged"), "{output:?}");
+    }
+    group.replicas()[0].resume().await;
+    group.wait_until_settled().await;
+    let output = execute(&mut leasehold(group.primary(), &arguments)).await;
+    assert_eq!((output.code, output.out.trim()), (Some(0), "500"), "{output:?}");
+}
+
+#[tokio::test]
+async fn raise_fails_if_the_replicas_acknowledge_a_primary_without_the_counter() {
+    let Some(group) = Replicated::start(1).await else { return };
+    let proxy = Proxy::to(group.primary());
+    // A failover just before the wait has the same effect.
+    let lose_counter = Fault::PrecededBy(vec!["DEL".to_owned(), counter(group.primary())]);
+    proxy.on_request(move |request| (request.args[0] == b"WAIT").then(|| lose_counter.clone()));
+    let arguments = ["fence", "raise", "orders", "--at-least", "500", "--replicas", "1"];
+    let output = execute(leasehold(group.primary(), &arguments).env("REDIS_URL", proxy.url())).await;
+    assert!(output.code == Some(69) && output.err.contains("run the command again"), "{output:?}");
 }
 
 #[tokio::test]

@@ -1,8 +1,40 @@
 //! `--replicas` and its other sources.
 
-use leasehold_testkit::Replicated;
+use leasehold_testkit::{Replicated, Server, stats};
 
 use crate::support::{execute, inspectable, leasehold_at, temp_dir, wait_for_exit};
+
+/// Returns how often `server` has run `WAIT`.
+async fn waits(server: &Server) -> u64 {
+    stats(&mut server.admin().await).await.of("wait")
+}
+
+#[tokio::test]
+async fn a_command_waits_for_the_replicas_unless_the_count_is_zero() {
+    let Some(group) = Replicated::start(1).await else { return };
+    let config = temp_dir("no-replicas").join("leasehold.toml");
+    std::fs::write(&config, "replicas = 0\n").unwrap();
+    for arguments in [&["run", "a", "true"][..], &["fence", "raise", "a", "--at-least", "0"]] {
+        let command = |parameters: &str| {
+            let mut command = leasehold_at(&format!("{}{parameters}", group.url()), group.prefix(), &["-q"]);
+            command.env("LEASEHOLD_TIMEOUT", "10s");
+            command
+        };
+        for (command, should_wait) in [
+            (&mut command(""), true),
+            (command("").args(["--replicas", "0"]), false),
+            (command("").env("LEASEHOLD_REPLICAS", "0"), false),
+            (command("").env("LEASEHOLD_CONFIG", &config), false),
+            (&mut command("?replicas=0"), false),
+            (command("?replicas=0").args(["--replicas", "1"]), true),
+        ] {
+            let before = waits(group.primary()).await;
+            let output = execute(command.args(arguments)).await;
+            assert_eq!(output.code, Some(0), "{command:?}: {output:?}");
+            assert_eq!(waits(group.primary()).await > before, should_wait, "{command:?}");
+        }
+    }
+}
 
 #[tokio::test]
 async fn a_job_starts_only_if_enough_replicas_acknowledge_its_lock() {
@@ -42,7 +74,7 @@ async fn a_job_starts_only_if_enough_replicas_acknowledge_its_lock() {
 }
 
 #[tokio::test]
-async fn doctor_and_fence_raise_report_missing_replicas() {
+async fn doctor_reports_missing_replicas() {
     let Some(group) = Replicated::builder().replicas(1).nodes(inspectable()).start().await else { return };
     let command =
         async |arguments: &[&str]| execute(&mut leasehold_at(&group.url(), group.prefix(), arguments)).await;
@@ -50,10 +82,6 @@ async fn doctor_and_fence_raise_report_missing_replicas() {
     assert_eq!(doctor.code, Some(1), "{doctor:?}");
     assert_eq!(doctor.finding("replicas", None), "fail: 1, and 2 must acknowledge a lock");
     assert!(doctor.finding("a lock", None).starts_with("fail: "), "{doctor:?}");
-    for (replicas, code) in [("1", 0), ("2", 69)] {
-        let output = command(&["fence", "raise", "a", "--at-least", replicas, "--replicas", replicas]).await;
-        assert_eq!(output.code, Some(code), "{output:?}");
-    }
 }
 
 #[tokio::test]

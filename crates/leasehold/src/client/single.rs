@@ -410,6 +410,13 @@ impl Client {
         self.handles.health().await
     }
 
+    /// Waits until the replicas that a hold of `name` needs have all earlier writes of its primary. Unlike
+    /// [`health`](Self::health), it ignores the other shards. For the `leasehold` command; not part of the public API.
+    #[doc(hidden)]
+    pub async fn __wait_for_replicas(&self, name: &str) -> Result<(), Error> {
+        self.handles.probe(name).await
+    }
+
     /// Returns the server's host and port, or its socket's path. Several seeds are separated by commas.
     #[must_use]
     pub fn address(&self) -> &str {
