@@ -14,8 +14,8 @@ pub(crate) struct LockOptions {
     /// Without TIME, as in `run job -w make`, the wait has no limit. The next argument is taken as TIME only if it
     /// looks like one. Failed attempts to connect count towards the limit, but the attempt that succeeds does not.
     ///
-    /// [default: wait for the lock without a limit, but fail at once if the server is unreachable, is a replica or lacks
-    /// a replica that the lock must wait for]
+    /// [default: wait for the lock without a limit, but fail at once if the server is unreachable, is a replica or has
+    /// too few replicas]
     #[arg(
         short, long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "",
         value_parser = parse_wait,

@@ -66,8 +66,8 @@ pub(crate) struct Server {
     /// off, so a failover can let two jobs run at once. [default: replicas in the URL, or all working replicas]
     ///
     /// Any other N is strict. While fewer than N replicas are available, as after every failover, no job starts, and
-    /// running jobs are terminated when their lease ends. A lock is certain to survive a failover only if N is the number
-    /// of all replicas of its primary. The URL's replicas parameter overrides the configuration file.
+    /// running jobs are terminated when their lease ends. A lock is certain to survive a failover only if N is the
+    /// number of all replicas of its primary. The URL's replicas parameter overrides the configuration file.
     #[arg(
         long, global = true, value_name = "N", value_parser = value::count, env = "LEASEHOLD_REPLICAS",
         hide_env_values = true

@@ -108,9 +108,7 @@ impl ServerInfo {
         let mut listed = 0;
         let mut other_links = 0;
         for index in 0.. {
-            let Some(line) = info.get(&format!("slave{index}")) else {
-                break;
-            };
+            let Some(line) = info.get(&format!("slave{index}")) else { break };
             let field = |name| line.split(',').find_map(|part| part.strip_prefix(name)?.strip_prefix('='));
             // Kvrocks lists no state.
             let is_online = field("state").is_none_or(|state| state == "online");
@@ -178,9 +176,7 @@ impl ServerInfo {
         let mut config = HashMap::new();
         for name in SETTINGS {
             // Many ACLs and hosting providers deny `CONFIG`.
-            let Ok(reply) = connection.call(&["CONFIG", "GET", name]).await else {
-                break;
-            };
+            let Ok(reply) = connection.call(&["CONFIG", "GET", name]).await else { break };
             if let Some(value) = config_value(reply) {
                 config.insert(name.to_owned(), value);
             }
@@ -223,9 +219,7 @@ impl SentinelInfo {
     /// Returns `None` if the URL names no Sentinels.
     pub(super) async fn query(settings: &Settings) -> Option<Self> {
         let data_nodes = settings.url().to_fred_config().ok()?;
-        let ServerConfig::Sentinel { hosts, service_name, .. } = &data_nodes.server else {
-            return None;
-        };
+        let ServerConfig::Sentinel { hosts, service_name, .. } = &data_nodes.server else { return None };
         let ask = async |sentinel: &Address| {
             let (username, password) = settings.sentinel_login();
             let server = ServerConfig::Centralized { server: sentinel.clone() };
@@ -320,9 +314,7 @@ fn count_replicas(nodes: &str) -> u32 {
     // A line starts with the node's ID, its address, its flags and the ID of its primary.
     let column = |line, index| str::split(line, ' ').nth(index);
     let is_myself = |line: &&str| line.split([' ', ',']).any(|word| word == "myself");
-    let Some(id) = nodes.lines().find(is_myself).and_then(|line| column(line, 0)) else {
-        return 0;
-    };
+    let Some(id) = nodes.lines().find(is_myself).and_then(|line| column(line, 0)) else { return 0 };
     nodes.lines().map(|line| u32::from(column(line, 3) == Some(id))).sum()
 }
 

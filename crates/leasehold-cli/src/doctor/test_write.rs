@@ -9,7 +9,7 @@ use fred::util::redis_keyslot;
 use tokio::time::Instant;
 
 use crate::connect::{self, RawConnection};
-use crate::exit::Failure;
+use crate::exit::{self, Failure};
 use crate::settings::Settings;
 
 /// How long the replicas have to acknowledge a write, as with `--replicas N`.
@@ -83,7 +83,7 @@ async fn find_key(prefix: &str, connection: &RawConnection) -> Result<String, Fa
             Err(failure) => return Err(failure),
         }
     }
-    Err(Failure::new(crate::exit::UNAVAILABLE, "found no key with this prefix that belongs to this shard"))
+    Err(Failure::new(exit::UNAVAILABLE, "found no key with this prefix that belongs to this shard"))
 }
 
 async fn measure_delay(

@@ -8,7 +8,7 @@ use leasehold_testkit::{
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
-use crate::support::{Output, TIMEOUT, execute, inspectable, leasehold_at};
+use crate::support::{Output, TIMEOUT, execute, inspectable, leasehold_at, read_until};
 
 const GUARANTEE: &str = "a failover gives no second holder if all replicas have kept up for the last 10 s";
 const NO_GUARANTEE: &str = "warn: none: a failover can give a second holder";
@@ -93,7 +93,7 @@ async fn a_client_that_only_reads_the_replication_stream_is_not_a_replica() {
     // This is what `redis-cli --replica` sends.
     let mut reader = TcpStream::connect(primary.address()).await.unwrap();
     reader.write_all(format!("AUTH {user} {password}\r\n").as_bytes()).await.unwrap();
-    crate::support::read_until(&mut Some(&mut reader), "+OK\r\n").await;
+    read_until(&mut Some(&mut reader), "+OK\r\n").await;
     reader.write_all(b"SYNC\r\n").await.unwrap();
     wait_for_info(primary, "port=0,state=online").await;
     let output = doctor(&group.url(), group.prefix(), &["--replicas", "1"]).await;
