@@ -1,4 +1,4 @@
-//! Repeats the heaviest loads of the other benchmarks with one replica, for which the default clients wait.
+//! Repeats heavy loads of the other benchmarks with one replica, for which the default clients wait.
 //!
 //! Each load also runs without a replica, so that both figures are from the same machine and the same minute.
 
