@@ -6,9 +6,15 @@ use fred::error::Error;
 use fred::types::Value;
 use tokio::sync::oneshot;
 
-use crate::backend::api::Result;
+use crate::backend::api::{Ownership, Renew, Result};
 use crate::backend::redis::conn::transport::Command;
 use crate::backend::redis::scripts::SCRIPTS;
+
+/// A new hold whose caller waits until the replicas have it.
+pub(super) struct Confirmation {
+    pub(super) hold: Renew,
+    pub(super) caller: oneshot::Sender<Result<Ownership>>,
+}
 
 /// Commands for the next batch.
 pub(super) struct Job {

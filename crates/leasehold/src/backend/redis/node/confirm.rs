@@ -10,6 +10,7 @@ use futures_util::future::join_all;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
+use super::ack_job::Confirmation;
 use super::acknowledge;
 use super::extend::{self, Lookup};
 use super::state::NodeState;
@@ -20,11 +21,6 @@ pub(super) const QUEUE_CAPACITY: usize = 4_096;
 
 /// The most holds in one script, which blocks the server while it runs.
 const MAX_BATCH: usize = 256;
-
-pub(super) struct Confirmation {
-    hold: Renew,
-    caller: oneshot::Sender<Result<Ownership>>,
-}
 
 /// Waits until the replicas have `hold`, and returns what remains of it.
 pub(super) async fn confirm(

@@ -13,13 +13,12 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::ack_job::Job;
+use super::ack_job::{Confirmation, Job};
 use super::admission::{Admission, Mark, Sample};
 use super::batch_queue::BatchQueue;
-use super::confirm::Confirmation;
 use super::hazards::Reported;
 use super::push_state::{PushState, PushStatus, TrackingTarget};
-use super::replicas::Replicas;
+use super::replicas::count::Replicas;
 use super::replicas::witness::Witness;
 use super::shard_channels::ShardChannels;
 use crate::backend::api::{BackendError, BackendErrorKind, PushHandler, Redirect, Result, Timeout};

@@ -5,9 +5,7 @@ use std::time::Duration;
 
 use super::backend::{ReportWrite, Router};
 use super::redirect::{Migration, route};
-use crate::backend::api::{
-    Backend as _, BackendError, BackendErrorKind, Ownership, Push, Renew, Reply, Result,
-};
+use crate::backend::api::{Backend as _, BackendError, Ownership, Push, Renew, Reply, Result};
 use crate::backend::redis::node::backend::RedisNode;
 use crate::backend::redis::node::replicas::Origin;
 use crate::base::{Keys, OwnerId};
@@ -57,13 +55,4 @@ impl Router {
         let call = |node: Arc<RedisNode>, lookup| async move { node.confirm_at(hold, timeout, lookup).await };
         route(&self.routes, hold.keys.name().as_bytes(), timeout, Migration::Follow, call).await
     }
-}
-
-/// Returns the token, the remaining lease and the number of an acquisition that was to be acknowledged.
-pub(super) fn still_held(ownership: Ownership) -> Result<(u64, Duration, Option<u16>)> {
-    let Ownership::Held { token, remaining, number } = ownership else {
-        let message = "the hold ended before the replicas acknowledged it; try again";
-        return Err(BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message));
-    };
-    Ok((token, remaining, number))
 }

@@ -9,7 +9,6 @@ use async_trait::async_trait;
 use futures_util::TryFutureExt as _;
 use futures_util::future::join_all;
 
-use super::acknowledge::still_held;
 use super::map::Routes;
 use super::redirect::{Migration, classify, route};
 use super::scan;
@@ -83,6 +82,15 @@ impl Drop for Router {
         self.routes.closed.cancel();
         self.routes.shards.lock().values().filter_map(|shard| shard.opened()).for_each(|node| node.abort());
     }
+}
+
+/// Returns the token, the remaining lease and the number of an acquisition that was to be acknowledged.
+fn still_held(ownership: Ownership) -> Result<(u64, Duration, Option<u16>)> {
+    let Ownership::Held { token, remaining, number } = ownership else {
+        let message = "the hold ended before the replicas acknowledged it; try again";
+        return Err(BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message));
+    };
+    Ok((token, remaining, number))
 }
 
 #[async_trait]

@@ -10,7 +10,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::detection::Detection;
 use super::sentinel::status::Sentinels;
-use super::witness::ShardWitness;
 use crate::backend::api::{BackendError, BackendErrorKind, Locks, Push, PushHandler, Result};
 use crate::backend::redis::codec::cluster;
 use crate::backend::redis::codec::error::USE_LISTED_NAME;
@@ -58,6 +57,12 @@ impl Shard {
     pub(super) fn is_failing(&self) -> bool {
         self.opened().is_some_and(|node| !node.is_usable())
     }
+}
+
+/// The [witness](super::witness) of one shard's node.
+pub(super) struct ShardWitness {
+    pub(super) routes: Weak<Routes>,
+    pub(super) shard: Weak<Shard>,
 }
 
 pub(super) enum Map {

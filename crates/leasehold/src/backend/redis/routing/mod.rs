@@ -24,6 +24,7 @@ mod redirect;
 mod scan;
 mod sentinel;
 mod slow_failover;
+mod vote;
 mod witness;
 
 pub(crate) use backend::Router;

@@ -1,6 +1,6 @@
 //! Asks the servers that could replace a primary whether it still is one.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -9,8 +9,9 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::timeout;
 
 use super::cluster;
-use super::map::{Routes, Shard};
+use super::map::{Routes, Shard, ShardWitness};
 use super::sentinel::status::Sentinels;
+use super::vote::Vote;
 use crate::backend::api::{BackendError, Result};
 use crate::backend::redis::conn::Address;
 use crate::backend::redis::node::replicas::witness::{TIME_LIMIT, Witness};
@@ -24,20 +25,6 @@ const MIN_VOTERS: usize = 3;
 
 /// The most round trips that a reply takes, including a new connection with TLS.
 const ROUND_TRIPS: u32 = 8;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Vote {
-    Yes,
-    No,
-    /// The voter is replacing the primary. In the first second of a failover, only the leading Sentinel knows of it.
-    Veto,
-}
-
-/// The witness of one shard's node.
-pub(super) struct ShardWitness {
-    pub(super) routes: Weak<Routes>,
-    pub(super) shard: Weak<Shard>,
-}
 
 impl ShardWitness {
     fn upgrade(&self) -> Option<(Arc<Routes>, Arc<Shard>)> {

@@ -6,7 +6,7 @@
 //! A primary cannot tell a dead replica from a promoted one, because both vanish from `INFO` at once. Following `INFO`
 //! would therefore end the waiting exactly during a failover. A lower count needs the confirmation of a [`witness`].
 
-mod count;
+pub(super) mod count;
 pub(super) mod counter;
 mod listing;
 pub(super) mod wait;
@@ -18,7 +18,6 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tracing::warn;
 
-pub(super) use self::count::Replicas;
 use super::hazards::is_new;
 use super::state::NodeState;
 use crate::backend::api::{BackendError, BackendErrorKind, Renew, Result};

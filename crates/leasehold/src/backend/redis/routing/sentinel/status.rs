@@ -6,7 +6,7 @@ use fred::types::Value;
 
 use crate::backend::redis::codec::cluster::field;
 use crate::backend::redis::conn::Address;
-use crate::backend::redis::routing::witness::Vote;
+use crate::backend::redis::routing::vote::Vote;
 use crate::base::Moment;
 
 /// A Sentinel pings the primary every second. A count falls only after a wait of this length, so a younger reply is
