@@ -75,6 +75,7 @@ async fn check_servers(settings: &Settings, lease: Duration) -> Result<Vec<Findi
     let mut findings = Vec::from_iter(topology::describe(topology, &primaries));
     let sentinels = SentinelInfo::query(settings).await.unwrap_or_default();
     let witnesses = match topology {
+        Topology::Sentinel if sentinels.listed < sentinels.known => Witnesses::SomeSentinels,
         Topology::Sentinel => Witnesses::Sentinels(sentinels.listed),
         Topology::Cluster => Witnesses::Primaries(primaries.len()),
         _ => Witnesses::None,

@@ -22,6 +22,8 @@ pub(super) enum Witnesses {
     None,
     /// The number of Sentinels in the URL.
     Sentinels(usize),
+    /// The URL omits a Sentinel, which could lead a failover unnoticed.
+    SomeSentinels,
     Primaries(usize),
 }
 
@@ -153,10 +155,12 @@ fn guarantee(
             return Finding::ok(WHAT, BY_DEFAULT);
         }
         Witnesses::Sentinels(_) => "with fewer than three Sentinels in the URL",
+        Witnesses::SomeSentinels => "with only some of the Sentinels in the URL",
         Witnesses::Primaries(_) => "with fewer than three primaries",
         Witnesses::None => "behind one address",
     };
-    Finding::ok(WHAT, format!("{limitation}, {BY_DEFAULT}, and the old primary stops its writes within 2 s"))
+    // Each command is a new client, which cannot notice that a replica has just been promoted.
+    Finding::ok(WHAT, format!("{limitation}, {BY_DEFAULT}, and the old primary stops its writes first"))
 }
 
 #[cfg(test)]

@@ -73,6 +73,8 @@ pub(super) struct Replica {
 pub(super) struct SentinelInfo {
     /// The number of Sentinels in the URL.
     pub(super) listed: usize,
+    /// The number of Sentinels that monitor the primary, as far as those in the URL know.
+    pub(super) known: usize,
     /// The longest `down-after-milliseconds`, or `None` if no Sentinel tells it.
     pub(super) down_after: Option<Duration>,
     /// The highest `num-slaves`.
@@ -238,6 +240,9 @@ impl SentinelInfo {
         };
         Some(Self {
             listed: hosts.len(),
+            known: highest("num-other-sentinels")
+                .and_then(|others| (others + 1).try_into().ok())
+                .unwrap_or(0),
             down_after: highest("down-after-milliseconds").map(Duration::from_millis),
             replicas: highest("num-slaves").and_then(|count| count.try_into().ok()).unwrap_or(0),
         })

@@ -45,7 +45,7 @@ async fn a_healthy_primary_with_a_replica_gets_no_warning_by_default() {
     assert_eq!(output.finding("replicas", None), "ok: 1, and locks wait for every replica");
     assert_eq!(
         output.finding("guarantee", None),
-        format!("ok: behind one address, {GUARANTEE}, and the old primary stops its writes within 2 s")
+        format!("ok: behind one address, {GUARANTEE}, and the old primary stops its writes first")
     );
 
     let off = doctor(&url, group.prefix(), &["--replicas", "0"]).await;
@@ -161,7 +161,10 @@ async fn the_guarantee_depends_on_the_listed_sentinels_and_the_replicas_that_the
     assert!(!output.out.contains("pause"), "{output:?}");
 
     let one_sentinel = doctor(&group.url_through(group.sentinels()[0].address()), group.prefix(), &[]).await;
-    assert!(one_sentinel.finding("guarantee", None).ends_with("within 2 s"), "{one_sentinel:?}");
+    assert!(
+        one_sentinel.finding("guarantee", None).starts_with("ok: with only some of the Sentinels"),
+        "{one_sentinel:?}"
+    );
 
     group.nodes()[1].cut_replication().await;
     wait_for_info(&group.nodes()[0], "connected_slaves:0").await;

@@ -36,13 +36,14 @@ use std::time::Duration;
 /// a fixed count. A new client needs the same confirmation if it finds fewer replicas than the Sentinels or the slot map
 /// list. The client warns when the count falls, and once if a renewed lease is under 6 s, which may not outlast the pause.
 ///
-/// **The count rises** within 10 s after another replica begins to acknowledge within 0.5 s. If it falls again within a
-/// minute, the next rise comes twice as late, up to 5 minutes after the fall. The client checks with `INFO replication`
-/// every 4 s.
+/// **The count rises** within 10 s after another replica begins to *keep up*, which is to acknowledge each write within 0.5 s.
+/// The client checks with `INFO replication` every 4 s. After a fall, the count stays down for at least 5 s. That time doubles,
+/// up to 5 minutes, with each fall that comes within a minute of a rise.
 ///
-/// If the server hides its replicas, the client tests for them with a write and `WAIT` instead, on one more connection. That
-/// delays the first acquisition by up to 100 ms. If the server refuses `WAIT`, the client does without it, warns once if it
-/// knows of replicas, and tries again every 5 minutes.
+/// If the server hides its replicas, the client tests for them with a write and `WAIT` instead, on one more connection. Unless
+/// the Sentinels or the slot map list replicas, the first acquisition waits at most 100 ms for that test, and a slower replica
+/// counts only from the next test. If the server refuses `WAIT`, the client does without it, warns once if it knows of
+/// replicas, and tries again every 5 minutes.
 ///
 /// # A fixed count
 ///
@@ -61,9 +62,10 @@ use std::time::Duration;
 ///
 /// - Every client of the lock counts every replica of the primary. By default, that is so once all replicas have kept up for
 ///   10 s, or for longer after repeated falls.
-/// - By default, no client lowers its count for a primary that is being replaced. Three or more Sentinels or primaries
-///   ensure that, unless the clients can reach a cluster's primary that the other nodes cannot, or three primaries of a
-///   larger cluster are cut off together. With fewer, or behind one address, the old primary must stop its writes within 2 s.
+/// - By default, no client does without a replica while its primary is being replaced. Three or more Sentinels ensure that if
+///   the URL lists them all. So do three or more primaries, unless the clients can reach one that the other nodes cannot, or
+///   three primaries of a larger cluster are cut off together. Otherwise the old primary must stop its writes within 2 s of
+///   the promotion. For a client that has not used it before, it must stop them before the promotion.
 /// - No node loses writes in a restart and then serves as the primary. That includes a primary that restarts from an
 ///   older snapshot, and a replica that restarts empty and is promoted before it has synchronised.
 /// - No failover happens between the start of a migration of the lock's slot and the arrival of its keys on all

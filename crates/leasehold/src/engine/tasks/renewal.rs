@@ -17,6 +17,7 @@ use crate::base::{Keys, Moment, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::{loss, renewal_reply};
 use crate::engine::state::{Due, Record, ReleaseJob, Spec};
+use crate::types::failover::LOST_REPLICA_PAUSE;
 
 /// Renewals that are due within this time are sent early, together with those that are due now.
 const HORIZON: Duration = Duration::from_millis(10);
@@ -153,7 +154,16 @@ async fn await_reply<'a, T>(
     if let Ok(result) = tokio::time::timeout(overdue, &mut reply).await {
         return Some(result);
     }
-    let error = BackendError::maybe_applied(BackendErrorKind::TimedOut, "the server did not reply in time");
+    let mut cause = "the server did not reply in time";
+    if context.backend.status(keys).is_ack_overdue {
+        // The server has replied, and the client is about to do without a replica. A retry would only queue behind that.
+        let pause = LOST_REPLICA_PAUSE.min((remaining / 2).saturating_sub(overdue));
+        if let Ok(result) = tokio::time::timeout(pause, &mut reply).await {
+            return Some(result);
+        }
+        cause = "the replicas did not acknowledge in time";
+    }
+    let error = BackendError::maybe_applied(BackendErrorKind::TimedOut, cause);
     renewal_reply::handle(context, owners, repeat(Err(error)), sent);
     // The failure has scheduled retries, so the loop in `run` must compute its wake-up time again.
     context.wake_renewal.notify_one();

@@ -117,8 +117,9 @@ pub(super) fn read_wait(state: &NodeState, ack: Ack, reply: &Result<Value, Error
         }
         Err(error) => {
             let reason = error.details().split(", with args").next().unwrap_or_default();
-            let message =
-                format!("{server} refuses {command} ({reason}); allow it, or turn off acknowledgement");
+            let message = format!(
+                "{server} refuses {command} ({reason}); allow it, or turn off acknowledgement with `?replicas=0`"
+            );
             return Err(BackendError::maybe_applied(BackendErrorKind::Unsupported, message));
         }
     };

@@ -88,7 +88,8 @@ impl Drop for Router {
 fn still_held(ownership: Ownership) -> Result<(u64, Duration, Option<u16>)> {
     let Ownership::Held { token, remaining, number } = ownership else {
         let message = "the hold ended before the replicas acknowledged it; try again";
-        return Err(BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message));
+        // The replicas are not late, so a call that does not wait may also try again, usually on a new primary.
+        return Err(BackendError::maybe_applied(BackendErrorKind::Unavailable, message));
     };
     Ok((token, remaining, number))
 }

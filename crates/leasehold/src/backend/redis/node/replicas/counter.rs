@@ -30,7 +30,7 @@ use crate::types::Ack;
 /// The time between checks for more replicas.
 const INTERVAL: Duration = Duration::from_secs(4);
 
-/// How long the first count waits for a trial, apart from the round trips.
+/// How long the first count waits for a trial if no replica is known to exist, apart from the round trips.
 const FIRST_TRIAL: Duration = Duration::from_millis(80);
 
 /// The delays between attempts at the first count. On a cluster, an attempt can open connections to four primaries.
@@ -102,7 +102,7 @@ impl Counter<'_> {
             found = online;
         } else {
             // A later trial finds the replicas that this one misses.
-            match self.first_trial(&mut found).await {
+            match self.first_trial(&mut found, listed).await {
                 Err(error) if error.kind == BackendErrorKind::Unsupported => {
                     state.replicas.start(self.server, 0, listed > 0 || listing == Listing::Unclear);
                     note_refused_wait(state, self.server, &error);
@@ -137,20 +137,25 @@ impl Counter<'_> {
     /// Interprets the reply to `INFO replication`.
     fn read(&self, reply: Result<Value, Error>) -> Result<Listing> {
         if let Err(error) = &reply {
-            let is_answer = is_reply(&reply) && !ends_connection(error);
-            let error = self.state.errors.command(error);
-            if !is_answer || error.is_temporary() {
-                return Err(error);
+            let errors = &self.state.errors;
+            // A proxy can refuse the command with any text.
+            let is_temporary = errors.reply(error.details()).is_some_and(|error| error.is_temporary());
+            if !is_reply(&reply) || ends_connection(error) || is_temporary {
+                return Err(errors.command(error));
             }
         }
         let info = reply.ok().and_then(Value::into_string).unwrap_or_default();
         Ok(Listing::parse(&info, self.server.is_some()))
     }
 
-    async fn first_trial(&mut self, found: &mut u32) -> Result<()> {
+    async fn first_trial(&mut self, found: &mut u32, listed: u32) -> Result<()> {
         self.connect().await?;
+        if listed > 0 {
+            // Replicas that are known to exist get the usual time.
+            return self.trial(found, listed).await;
+        }
         let limit = FIRST_TRIAL + self.state.links.round_trip() * 2;
-        timeout(limit, self.trial(found)).await.unwrap_or(Ok(()))
+        timeout(limit, self.trial(found, u32::MAX)).await.unwrap_or(Ok(()))
     }
 
     async fn look_for_more(&mut self, is_hidden: bool) -> Result<()> {
@@ -170,7 +175,7 @@ impl Counter<'_> {
         }
         drop(session);
         let mut found = count;
-        let result = self.trial(&mut found).await;
+        let result = self.trial(&mut found, u32::MAX).await;
         // The count may have fallen during the trial.
         if found > count && state.replicas.count_to_raise(self.server, state.clock.now()) == Some(count) {
             state.replicas.raise(self.server, found, state.clock.now());
@@ -195,13 +200,13 @@ impl Counter<'_> {
         Ok(self.connection.insert(connection.map_err(unavailable)?))
     }
 
-    /// Raises `found` for as long as more replicas acknowledge promptly. Fails with `Unsupported` if `WAIT` is refused.
-    async fn trial(&mut self, found: &mut u32) -> Result<()> {
+    /// Raises `found`, up to `enough`, while more replicas acknowledge promptly. Fails with `Unsupported` if `WAIT` is refused.
+    async fn trial(&mut self, found: &mut u32, enough: u32) -> Result<()> {
         let state = self.state;
         let keys = state.replicas.until_needed().await;
         let connection = self.connect().await?;
-        loop {
-            let ack = Ack::replicas(found.saturating_add(1)).timeout(SLOW_WAIT);
+        while *found < enough {
+            let ack = Ack::replicas(*found + 1).timeout(SLOW_WAIT);
             let write = request::probe(&keys, true).into_command(&SCRIPTS.probe, true);
             let replies = connection.send(state, vec![write, wait_command(ack)], SLOW_WAIT).await?;
             let [written, waited] = &replies[..] else { return Err(BackendError::unexpected_reply("WAIT")) };
@@ -216,9 +221,10 @@ impl Counter<'_> {
             }
             let replicas = read_wait(state, ack, waited)?.replicas;
             if replicas <= *found {
-                return Ok(());
+                break;
             }
             *found = replicas;
         }
+        Ok(())
     }
 }
