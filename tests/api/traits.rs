@@ -83,7 +83,10 @@ async fn snapshots_serialize_with_stable_fields() {
     );
     let held = json!({"state": "held", "holder": holder, "remaining_ms": 29_500, "waiters": 0, "foreign_type": null});
     assert_eq!(to_value(lock.inspect().await.unwrap()).unwrap(), held);
-    let ready = json!({"ready": true, "reachable": true, "push_working": true, "holds": 1, "holds_at_risk": 0, "error": null});
+    let ready = json!({
+        "ready": true, "reachable": true, "push_working": true, "holds": 1, "holds_at_risk": 0, "replicas": 0,
+        "error": null,
+    });
     assert_eq!(to_value(client.health().await).unwrap(), ready);
 
     let permits = client.semaphore("b", 5).unwrap();

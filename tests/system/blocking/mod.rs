@@ -247,7 +247,8 @@ fn every_async_method_has_a_blocking_counterpart() {
     assert!(asynchronous.len() > 30, "{asynchronous:?}");
     // `timeout` cancels a future, and the blocking `run` already accepts every closure. `flush` is for callers of
     // `Scheduler::next`, which has no blocking form. A blocking caller cannot be dropped, so it needs no `run_spawned`.
-    let missing: Vec<_> = asynchronous.difference(&blocking).collect();
+    // A name with two leading underscores is hidden from the public API.
+    let missing: Vec<_> = asynchronous.difference(&blocking).filter(|name| !name.starts_with("__")).collect();
     assert_eq!(missing, ["flush", "run_mut", "run_spawned", "timeout"]);
 }
 

@@ -1,6 +1,6 @@
 //! Cluster primaries that are replaced.
 
-use leasehold::{LostReason, Outcome};
+use leasehold::{Ack, LostReason, Outcome};
 use leasehold_testkit::{Cluster, Failover, Server, eventually, stats};
 use leasehold_tests::acquire_free;
 use leasehold_tests::inspector::Inspector;
@@ -55,7 +55,12 @@ async fn waiters_keep_their_order_and_their_push_after_a_move_and_a_failover() {
 async fn a_hold_that_a_failover_dropped_is_reported_without_waiting_for_its_renewal() {
     let Some(cluster) = Cluster::start(1, 1).await else { return };
     let [primary, replica] = cluster.nodes() else { unreachable!() };
-    let client = builder(&cluster.url(), cluster.prefix()).lease(LONG).connect().await.unwrap();
+    let client = builder(&cluster.url(), cluster.prefix())
+        .lease(LONG)
+        .acknowledge(Ack::none())
+        .connect()
+        .await
+        .unwrap();
     let pool = client.semaphore("replicated", 1).unwrap();
     let kept = pool.acquire().await.unwrap();
     cluster.wait_until_settled().await;

@@ -24,8 +24,8 @@ async fn the_replica_is_lost(deployment: Option<Deployment>, fault: impl AsyncFn
     assert_ready_with(&client, 1).await;
     fault(deployment.replica()).await;
     assert_lock_is_granted_without_waiting(&client).await;
-    assert_ready_with(&client, 0).await;
     holds.assert_renewed().await;
+    assert_ready_with(&client, 0).await;
 
     deployment.replica().restart().await;
     eventually("the replica counts again", TIMEOUT, async || client.health().await.replicas() == 1).await;
@@ -69,8 +69,8 @@ async fn the_old_primary_stays_away(deployment: Option<Deployment>) {
     // A call that waits outlasts the time that the client takes to find the new primary.
     drop(finish("the acquisition", client.lock(&name("next")).unwrap().acquire()).await.unwrap());
     assert_lock_is_granted_without_waiting(&client).await;
-    assert_ready_with(&client, 0).await;
     holds.assert_renewed().await;
+    assert_ready_with(&client, 0).await;
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Connecting through Sentinels, and following their failovers.
 
-use leasehold::{Client, ErrorKind, LostReason, Outcome, Topology};
+use leasehold::{Ack, Client, ErrorKind, LostReason, Outcome, Topology};
 use leasehold_testkit::{Sentinel, Server};
 use leasehold_tests::acquire_free;
 
@@ -13,7 +13,8 @@ use crate::support::{
 async fn a_failover_is_followed_with_the_first_sentinel_down() {
     let Some(group) = patient_sentinels().await else { return };
     group.sentinels()[0].kill().await;
-    let holder = builder(&group.url(), group.prefix()).lease(LONG).connect().await.unwrap();
+    let holder =
+        builder(&group.url(), group.prefix()).lease(LONG).acknowledge(Ack::none()).connect().await.unwrap();
     assert_eq!(holder.topology(), Topology::Sentinel);
     let old = group.primary().await;
     let replica = group.replicas().await[0];
