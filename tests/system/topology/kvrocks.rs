@@ -133,7 +133,7 @@ async fn value_of_another_library_is_respected() {
     assert!(attempt.is_busy());
 }
 
-/// Kvrocks refuses `WAIT` with a count of 0, and lists its replicas without a state.
+/// Kvrocks refuses `WAIT` with a count of 0, lists its replicas without a state, and skips writes that change nothing.
 #[tokio::test]
 async fn a_replica_acknowledges_holds() {
     let (Some(primary), Some(replica)) = (Kvrocks::start().await, Kvrocks::start().await) else { return };
@@ -142,9 +142,13 @@ async fn a_replica_acknowledges_holds() {
     replica.call(&["SLAVEOF", host, port]).await;
     let strict = primary.builder().acknowledge(Ack::replicas(1)).connect().await.unwrap();
     let _first = timeout(TIMEOUT, strict.lock("a").unwrap().acquire()).await.unwrap().unwrap();
+    // A replica also acknowledges a write unasked, about once a second.
+    for number in 0..20 {
+        drop(acquire_free(&strict.lock(&number.to_string()).unwrap()).await);
+    }
     let default = primary.client().await;
     let _second = acquire_free(&default.lock("b").unwrap()).await;
-    assert_eq!(default.health().await.replicas(), 1);
+    eventually("the replica counts", TIMEOUT, async || default.health().await.replicas() == 1).await;
 
     drop(replica);
     let error = strict.lock("c").unwrap().no_wait().acquire().await.unwrap_err();

@@ -11,15 +11,18 @@ use fred::types::Value;
 use super::state::NodeState;
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_demotion, is_reply};
-use crate::backend::redis::conn::connection::to_bytes;
+use crate::backend::redis::codec::request;
+use crate::backend::redis::conn::connection::{info_field, to_bytes};
 use crate::backend::redis::conn::transport::Command;
 use crate::backend::redis::conn::{Connection, Identity, Link, Purpose};
+use crate::backend::redis::scripts::SCRIPTS;
 use crate::lease::RunId;
 use crate::types::Ack;
 
 pub(crate) struct AckConnection {
     connection: Connection,
     run_id: Option<RunId>,
+    is_kvrocks: bool,
     /// The latest pipeline has had all its replies, and none of them rules out another.
     is_reusable: bool,
 }
@@ -36,6 +39,7 @@ impl AckConnection {
         Ok(Self {
             connection,
             run_id: handshake.identity.as_ref().and_then(Identity::run_id),
+            is_kvrocks: info_field(&handshake.info, "kvrocks_version:").is_some(),
             is_reusable: true,
         })
     }
@@ -47,6 +51,15 @@ impl AckConnection {
     /// Returns `true` if the connection can take a pipeline, and leads to the same process as the links.
     pub(super) fn is_current(&self, state: &NodeState) -> bool {
         self.is_reusable && !self.connection.task.is_finished() && self.run_id == state.links.run_id()
+    }
+
+    /// Returns a write that must precede `WAIT`, if the server needs one.
+    ///
+    /// Kvrocks asks its replicas for an acknowledgement only when it sends them a write. It also skips a write that
+    /// changes nothing, such as that of a renewal without an extension.
+    pub(super) fn write_before_wait(&self, state: &NodeState) -> Option<Command> {
+        let keys = self.is_kvrocks.then(|| state.replicas.sample())??;
+        Some(request::probe(&keys, true).into_command(&SCRIPTS.probe, true))
     }
 
     /// Sends a pipeline whose `WAIT` may block for `wait`. After an error, the connection must not be used again.

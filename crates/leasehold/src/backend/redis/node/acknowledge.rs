@@ -107,7 +107,10 @@ async fn send_batch(
     let fixed = state.config.ack.fixed();
     let counted = if writes && fixed.is_none() { Wait::begin(state, connection).await? } else { None };
     let ack = fixed.filter(|_| writes).or(counted.as_ref().map(Wait::first_step));
-    commands.extend(ack.map(wait_command));
+    if let Some(ack) = ack {
+        commands.extend(connection.write_before_wait(state));
+        commands.push(wait_command(ack));
+    }
     let sent = state.clock.now();
     let mut replies = connection.send(state, commands, ack.map_or(Duration::ZERO, Ack::limit)).await?;
     let acknowledged = match (ack.zip(replies.pop_if(|_| ack.is_some())), counted) {

@@ -90,11 +90,15 @@ impl Replicas {
         }
     }
 
+    pub(crate) fn sample(&self) -> Option<Keys> {
+        self.sample.borrow().clone()
+    }
+
     /// Waits until a call needs the count, and returns its lock.
     pub(super) async fn until_needed(&self) -> Keys {
         loop {
             let changed = self.sample.changed();
-            if let Some(keys) = self.sample.borrow().clone() {
+            if let Some(keys) = self.sample() {
                 return keys;
             }
             changed.await;
