@@ -42,6 +42,7 @@ pub(super) async fn confirm(
 }
 
 async fn submit(state: &NodeState, hold: &Renew, limit: Duration) -> Result<Ownership> {
+    let _unconfirmed = state.admission.count_unconfirmed(state.links.nearest());
     let (caller, receiver) = oneshot::channel();
     let confirmed = async {
         state.confirmations.send(Confirmation { hold: hold.clone(), caller }).await.ok()?;

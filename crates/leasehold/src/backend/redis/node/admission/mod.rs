@@ -50,6 +50,22 @@ struct Gate {
     /// The unused reservations of the current tick, and of the previous one.
     reserved: u64,
     reserved_earlier: u64,
+    /// The new holds that wait for the replicas.
+    unconfirmed: u64,
+}
+
+/// Counts a new hold against its link's window, until it is dropped.
+pub(super) struct Unconfirmed<'a> {
+    admission: &'a Admission,
+    link: Link,
+}
+
+impl Drop for Unconfirmed<'_> {
+    fn drop(&mut self) {
+        let mut gates = self.admission.gates.lock();
+        gates.of(self.link).unconfirmed -= 1;
+        self.admission.wake_waiters(gates);
+    }
 }
 
 impl Gate {
@@ -58,7 +74,9 @@ impl Gate {
         if crate::base::overload_control::is_disabled() {
             return true;
         }
-        self.window.room() > self.reserved + self.reserved_earlier
+        // An overloaded server must catch up with the confirmations. A slow replica alone must not stop new calls.
+        let unconfirmed = if self.window.are_replies_late() { self.unconfirmed } else { 0 };
+        self.window.room() > self.reserved + self.reserved_earlier + unconfirmed
     }
 
     /// Returns `true` if the gate needs its monitor. Below the floor, a window has room whatever happens.
@@ -157,6 +175,11 @@ impl Admission {
     /// Counts a request that cannot wait, because it repeats one that was admitted.
     pub(super) fn force(&self, link: Link) {
         self.count(self.gates.lock(), link);
+    }
+
+    pub(super) fn count_unconfirmed(&self, link: Link) -> Unconfirmed<'_> {
+        self.gates.lock().of(link).unconfirmed += 1;
+        Unconfirmed { admission: self, link }
     }
 
     fn count(&self, mut gates: MutexGuard<'_, Gates>, link: Link) {
