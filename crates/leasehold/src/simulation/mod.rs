@@ -77,7 +77,7 @@ fn repeating_a_seed_gives_the_same_digest() {
     assert!(first.windows(2).all(|pair| pair[0] != pair[1]), "{first:?}");
 }
 
-/// Runs seeds of one severity. The four `seeds` have one kind of deployment each. CI runs them all, and the full run
+/// Runs seeds of one severity. The `seeds` have one kind of deployment each. CI runs them all, and the full run
 /// five times as many. By default only one runs, and each severity has a different kind of deployment.
 fn run_seeds(seeds: Range<u64>) {
     let default = seeds.start + seeds.start / 4 % 4;
@@ -111,4 +111,10 @@ fn fencing_holds_under_random_clock_steps() {
 #[test]
 fn random_client_faults_preserve_mutual_exclusion() {
     run_seeds(16..20);
+}
+
+/// These seeds use one address, Sentinel and a cluster.
+#[test]
+fn default_clients_preserve_mutual_exclusion_through_failovers_and_replica_faults() {
+    run_seeds(24..27);
 }

@@ -128,7 +128,7 @@ fn waiting_multi_lock_is_not_busy_because_of_its_first_try() {
         (Layout::Cluster, "try", LoseReply),
         (Layout::Cluster, "try", Fault::Reply("held|1|7|10000|0".to_owned())),
     ] {
-        Rig::run_with(layout, identity, async |rig| {
+        Rig::run_with(layout, rig::unacknowledged, async |rig| {
             rig.plan(request, [first.clone(), RESET, RESET]);
             rig.plan("release", repeat(RESET));
             let error = rig.client.all(["a", "b"]).unwrap().max_wait(SECOND).acquire().await.unwrap_err();

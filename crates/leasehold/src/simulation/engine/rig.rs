@@ -183,6 +183,11 @@ impl Rig {
     }
 }
 
+/// Turns off the wait for replicas, whose requests would mix with those that a test follows.
+pub(in crate::simulation) fn unacknowledged(builder: ClientBuilder) -> ClientBuilder {
+    builder.acknowledge(crate::Ack::none())
+}
+
 /// Acquires a free lock.
 pub(in crate::simulation) async fn hold(lock: &Lock) -> Guard {
     lock.no_wait().acquire().await.unwrap()

@@ -23,7 +23,7 @@ async fn recheck_during_resubscription(rig: &Rig, subscription: Fault) -> Waiter
 /// The later of two replies would find an owner that already holds the lock.
 #[test]
 fn owner_has_one_request_in_flight() {
-    Rig::run_with(Layout::Cluster, identity, async |rig| {
+    Rig::run_with(Layout::Cluster, rig::unacknowledged, async |rig| {
         let waiter = recheck_during_resubscription(&rig, DelayRequest(SHORT / 2)).await;
         let guard = ends_within(SHORT + ms(10), waiter).await.unwrap();
         assert_eq!(rig.sent_within(SHORT).await, NOTHING);
@@ -33,7 +33,7 @@ fn owner_has_one_request_in_flight() {
 
 #[test]
 fn recheck_acquires_although_the_subscription_fails() {
-    Rig::run_with(Layout::Cluster, identity, async |rig| {
+    Rig::run_with(Layout::Cluster, rig::unacknowledged, async |rig| {
         let waiter = recheck_during_resubscription(&rig, Ignore).await;
         assert!(ends_within(SHORT + ms(10), waiter).await.unwrap().is_held());
     });

@@ -6,7 +6,8 @@ use leasehold_testkit::Event;
 use tokio::time::sleep;
 
 use super::fleet::Fleet;
-use super::plan::{Plan, Severity};
+use super::plan::{Plan, Severity, Waiting};
+use super::protection::Protection;
 use super::surge;
 use super::workload::NAMES;
 use crate::simulation::history::History;
@@ -24,6 +25,9 @@ enum ServerFault {
     CostlyHandshakes,
     Full,
     StepClockBack,
+    ReplicaDies,
+    ReplicaFreezes,
+    ReplicaLags,
     Failover(Failover),
     Reshard,
     ClusterDown,
@@ -34,12 +38,24 @@ enum ServerFault {
 }
 
 impl ServerFault {
+    /// Returns `true` if the fault keeps mutual exclusion only during the periods that [`Protection`] knows.
+    fn needs_protection(self, plan: Plan) -> bool {
+        matches!(self, Self::Failover(how) if how.loses_writes())
+            && plan.waiting == Waiting::Counted
+            && plan.keeps_data()
+    }
+
     /// Returns `true` if the fault can remove a key before the deadline of its holder.
     fn loses_data(self, plan: Plan, clocks_differ: bool) -> bool {
         match self {
             // A key can move to a server whose clock is ahead, and expire there early.
             Self::Reshard | Self::Failover(_) if clocks_differ => true,
-            Self::Failover(Failover::Crash | Failover::Isolation) => !plan.acknowledges,
+            Self::Failover(how) if how.loses_writes() => match plan.waiting {
+                Waiting::Off => true,
+                Waiting::Fixed => false,
+                // Only a plan that keeps the data waits until the clients are protected.
+                Waiting::Counted => !plan.keeps_data(),
+            },
             _ => {
                 matches!(self, Self::RestartEmpty | Self::FlushAll | Self::DeleteKey | Self::StepClockForward)
             }
@@ -55,10 +71,12 @@ pub(super) async fn inject(
     deployment: &mut Deployment,
     duration: Duration,
 ) {
-    let new = || Injector { world, history, plan: fleet.plan, rng: world.rng(), end: world.now() + duration };
+    let end = world.now() + duration;
+    let new = || Injector { world, history, plan: fleet.plan, rng: world.rng(), end };
     let clients = new();
     let servers = new();
-    tokio::join!(biased; clients.against_clients(fleet), servers.against_servers(deployment));
+    let protection = fleet.protection.clone();
+    tokio::join!(biased; clients.against_clients(fleet), servers.against_servers(deployment, &protection));
 }
 
 struct Injector<'a> {
@@ -201,21 +219,26 @@ impl Injector<'_> {
 
     /// Returns the faults that the plan allows. One that is listed twice is twice as likely.
     fn server_faults(&self) -> Vec<ServerFault> {
+        use self::Failover::{ByHand, Crash, CrashWithLag, Forced, Isolation, Minority, Planned};
         use ServerFault::*;
-        let Plan { layout, severity, acknowledges, .. } = self.plan;
-        let has_replicas = matches!(layout, Layout::Sentinel | Layout::Cluster);
+        let Plan { layout, severity, waiting, .. } = self.plan;
+        let has_replicas = layout.has_replicas();
         let loses_data = !self.plan.keeps_data();
-        let groups: [(bool, &[ServerFault]); 9] = [
-            (true, &[Freeze, Partition, Restart, SlowRestart, FlushScripts, CostlyHandshakes, Full]),
+        let is_general = severity != Severity::Replication;
+        let may_lose_writes = has_replicas && (waiting != Waiting::Off || loses_data);
+        // The other primaries confirm an isolated one until they replace it, so default clients stop waiting for its replica.
+        let may_isolate = layout != Layout::Cluster || waiting != Waiting::Counted || loses_data;
+        let groups: [(bool, &[ServerFault]); 12] = [
+            (is_general, &[Freeze, Partition, Restart, SlowRestart, FlushScripts, CostlyHandshakes, Full]),
             // A lost counter restarts from the clock, so together the two faults make tokens fall.
             (layout == Layout::Standalone && !loses_data, &[StepClockBack]),
-            (has_replicas, &[Failover(self::Failover::Planned)]),
-            (layout == Layout::Sentinel, &[Failover(self::Failover::ByHand)]),
-            (
-                has_replicas && (acknowledges || loses_data),
-                &[Failover(self::Failover::Crash), Failover(self::Failover::Isolation)],
-            ),
-            (layout == Layout::Cluster, &[Reshard, Reshard, Reshard, ClusterDown]),
+            (has_replicas, &[ReplicaDies, ReplicaFreezes, ReplicaLags, Failover(Planned)]),
+            (layout == Layout::Sentinel && is_general, &[Failover(ByHand)]),
+            (may_lose_writes, &[Failover(Crash), Failover(CrashWithLag)]),
+            (may_lose_writes && may_isolate, &[Failover(Isolation)]),
+            (may_lose_writes && layout != Layout::OneAddress, &[Failover(Minority), Failover(Minority)]),
+            (may_lose_writes && layout == Layout::Sentinel, &[Failover(Forced)]),
+            (layout == Layout::Cluster && is_general, &[Reshard, Reshard, Reshard, ClusterDown]),
             (loses_data || matches!(layout, Layout::Quorum(_)), &[RestartEmpty, FlushAll]),
             (loses_data, &[DeleteKey, DeleteKey]),
             (severity == Severity::ClockSteps, &[StepClockBack, StepClockForward]),
@@ -228,14 +251,24 @@ impl Injector<'_> {
             .collect()
     }
 
-    async fn against_servers(mut self, deployment: &mut Deployment) {
+    async fn against_servers(mut self, deployment: &mut Deployment, protection: &Protection) {
         use ServerFault::*;
+        if self.plan.layout != Layout::OneAddress {
+            // Default clients ask for a confirmation after 2 s, which can be before or after the promotion.
+            deployment.set_detection(Duration::from_secs(self.rng.u64(1..=4)));
+        }
         while self.plan.severity != Severity::Clients
             && let Some(duration) = self.next().await
         {
             let fault = self.rng.choice(self.server_faults()).unwrap();
             let machine = self.rng.usize(deployment.machines());
             let name = self.rng.choice(NAMES).unwrap();
+            let shard = deployment.shard_of(name);
+            if fault.needs_protection(self.plan)
+                && !protection.wait(deployment.replica_of(shard), name, self.end).await
+            {
+                return;
+            }
             self.history.note(Event::Note {
                 text: format!("{fault:?} for machine {machine}, {name} and {duration:.3?}"),
             });
@@ -290,7 +323,10 @@ impl Injector<'_> {
                 // Tokens keep rising only if the clock is set back by less than a minute in total.
                 StepClockBack => world.network().machines[machine].clock_offset -= millis.min(3_000),
                 StepClockForward => world.network().machines[machine].clock_offset += millis,
-                Failover(how) => deployment.fail_over(deployment.shard_of(name), how).await,
+                ReplicaDies | ReplicaFreezes | ReplicaLags => {
+                    self.against_replica(deployment, shard, fault).await
+                }
+                Failover(how) => deployment.fail_over(shard, how).await,
                 Reshard => deployment.reshard(name, millis.unsigned_abs() / 4).await,
                 ClusterDown => {
                     during(duration, |is_down| {
@@ -298,6 +334,25 @@ impl Injector<'_> {
                     })
                     .await;
                 }
+            }
+        }
+    }
+
+    /// The durations do not depend on the lease, because the limits at which a client stops waiting do not.
+    async fn against_replica(&mut self, deployment: &mut Deployment, shard: usize, fault: ServerFault) {
+        let replica = deployment.replica_of(shard);
+        let duration = Duration::from_millis(self.rng.u64(..6_000));
+        let world = self.world;
+        match fault {
+            ServerFault::ReplicaDies => deployment.restart(replica, duration, self.rng.bool()).await,
+            ServerFault::ReplicaFreezes => {
+                during(duration, |is_frozen| world.network().machines[replica].is_frozen = is_frozen).await;
+            }
+            _ => {
+                world.network().machines[replica].replication_delay =
+                    Duration::from_millis(self.rng.u64(..1_500));
+                sleep(duration * 3).await;
+                world.network().machines[replica].replication_delay = Duration::ZERO;
             }
         }
     }

@@ -8,7 +8,8 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::plan::{Link, Plan};
+use super::plan::{Link, Plan, Waiting};
+use super::protection::Protection;
 use super::workload::{Shared, Worker};
 use crate::simulation::history::History;
 use crate::simulation::ms;
@@ -43,6 +44,7 @@ pub(super) struct Fleet {
     pub(super) members: Vec<Member>,
     world: World,
     pub(super) shared: Arc<Shared>,
+    pub(super) protection: Protection,
     builders: (ClientBuilder, ClientBuilder<QuorumClient>),
     /// The number of processes that have been started.
     started: usize,
@@ -53,7 +55,11 @@ pub(super) struct Fleet {
 impl Fleet {
     pub(super) async fn start(world: &World, plan: Plan, deployment: &Deployment, history: &History) -> Self {
         let builder = deployment.builder().lease(plan.lease);
-        let builder = if plan.acknowledges { builder.acknowledge(Ack::replicas(1)) } else { builder };
+        let builder = match plan.waiting {
+            Waiting::Off => builder.acknowledge(Ack::none()),
+            Waiting::Fixed => builder.acknowledge(Ack::replicas(1)),
+            Waiting::Counted => builder,
+        };
         let quorum =
             deployment.quorum_builder().lease(plan.lease).settle(plan.lease).wait_for_server(Duration::MAX);
         let shared = Arc::new(Shared::new(world, history, plan));
@@ -62,6 +68,7 @@ impl Fleet {
             members: Vec::new(),
             world: world.clone(),
             shared,
+            protection: Protection::new(world),
             builders: (builder, quorum),
             started: 0,
             shutdowns: Vec::new(),
@@ -98,6 +105,7 @@ impl Fleet {
             let builder =
                 if polls { self.builders.0.clone().without_push() } else { self.builders.0.clone() };
             let client = builder.connect_lazy_in(environment).unwrap();
+            self.protection.add(&process, &client);
             (AnyClient::from(client.clone()), Some(client))
         };
         let work_starts = Arc::default();

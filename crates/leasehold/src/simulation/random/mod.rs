@@ -5,6 +5,7 @@ mod fence_recovery;
 mod fenced;
 mod fleet;
 mod plan;
+mod protection;
 mod rush;
 mod slots;
 mod stops;
@@ -25,7 +26,7 @@ pub(super) use self::plan::PLAN_CYCLE;
 use self::plan::{Plan, Severity};
 use super::contenders::{self, Contenders, GiveUp, HOLD_TIME, Primitive};
 use super::history::History;
-use super::world::{Deployment, Layout, World};
+use super::world::{Deployment, Layout, Trace, World};
 
 /// How long faults are injected.
 const FAULT_TIME: Duration = Duration::from_secs(40);
@@ -45,11 +46,12 @@ pub(super) struct Report {
     pub(super) simulated: Duration,
     plan: Plan,
     holds: usize,
+    failovers: usize,
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} holds with {:?}", self.holds, self.plan)
+        write!(f, "{} holds and {} failovers with {:?}", self.holds, self.failovers, self.plan)
     }
 }
 
@@ -72,7 +74,9 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
             fleet.close_and_replace().await;
         }
     } else {
-        faults::inject(world, &history, &mut fleet, &mut deployment, FAULT_TIME).await;
+        // A failover of default clients must often wait for 10 s.
+        let duration = if plan.severity == Severity::Replication { FAULT_TIME * 2 } else { FAULT_TIME };
+        faults::inject(world, &history, &mut fleet, &mut deployment, duration).await;
     }
     fleet.finish_shutdowns().await;
     history.note(Event::FaultsEnded);
@@ -112,6 +116,8 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
     history.check_leftovers(leftovers(world, &deployment));
     for member in &fleet.members {
         check_idle(world, &deployment, member);
+        let replicas = member.client.health().await.replicas();
+        assert_eq!(replicas, u32::from(plan.acknowledges()), "the count of {}", member.process.name);
         member.client.close_within(Duration::from_secs(5)).await;
     }
     sleep(Duration::from_secs(15)).await;
@@ -127,6 +133,7 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
         simulated: world.now(),
         plan,
         holds: recorded.holds().len(),
+        failovers: Trace::current().count("Failover("),
     }
 }
 
@@ -191,10 +198,10 @@ fn check_idle(world: &World, deployment: &Deployment, Member { process, single, 
         primaries * 3 + fences + sentinels * 2 + usize::from(deployment.layout == Layout::Cluster);
     let connections = world.network().connections_of(process.host).len();
     assert!(connections <= most_connections, "{} has {connections} connections while idle", process.name);
-    // The engine has five tasks, the router one, each primary nine, and each connection one.
+    // The engine has five tasks, the router one, each primary eleven, and each connection one.
     let tasks = process.task_count();
     assert!(
-        tasks <= 6 + primaries * 9 + fences + connections,
+        tasks <= 6 + primaries * 11 + fences + connections,
         "{} has {tasks} tasks while idle",
         process.name
     );

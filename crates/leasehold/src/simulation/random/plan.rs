@@ -17,10 +17,23 @@ pub(super) enum Severity {
     Clients,
     /// Only faults under which the client guarantees mutual exclusion.
     WithinAssumptions,
+    /// The same for default clients, but the only faults of the servers are failovers and faults of the replicas.
+    Replication,
     /// Also lost keys.
     DataLoss,
     /// Also lost keys and steps of the servers' clocks in both directions.
     ClockSteps,
+}
+
+/// Which replicas the clients wait for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Waiting {
+    /// `Ack::none()`.
+    Off,
+    /// `Ack::replicas(1)`.
+    Fixed,
+    /// The default.
+    Counted,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -30,8 +43,7 @@ pub(super) struct Plan {
     pub(super) lease: Duration,
     /// The longest time that a packet takes without a fault, in milliseconds.
     pub(super) max_latency: u64,
-    /// The clients wait for the replica.
-    pub(super) acknowledges: bool,
+    pub(super) waiting: Waiting,
     /// Some clients are distant from the servers, or slow to connect.
     has_slow_links: bool,
 }
@@ -52,36 +64,50 @@ impl Link {
 }
 
 impl Plan {
-    /// The first 20 of every 32 seeds cover each severity on each kind of deployment.
+    /// The first 20 of every 32 seeds cover five severities on four kinds of deployment. Seeds 24 to 26 and 28 to 30 have
+    /// [`Severity::Replication`].
     pub(super) fn new(seed: u64, rng: &mut fastrand::Rng) -> Self {
+        let row = seed % PLAN_CYCLE / 4;
         let layout = match seed % 4 {
+            0 if row >= 6 => Layout::OneAddress,
             0 => Layout::Standalone,
             1 => Layout::Sentinel,
             2 => Layout::Cluster,
             _ => Layout::Quorum(if rng.bool() { 3 } else { 5 }),
         };
-        let severity = match seed % PLAN_CYCLE / 4 {
+        let severity = match row {
             1 => Severity::DataLoss,
             2 => Severity::None,
             3 => Severity::ClockSteps,
             4 => Severity::Clients,
+            6 | 7 if layout.has_replicas() => Severity::Replication,
             _ => Severity::WithinAssumptions,
+        };
+        let waiting = if layout.has_replicas() && severity != Severity::Replication {
+            rng.choice([Waiting::Off, Waiting::Fixed, Waiting::Counted]).unwrap()
+        } else {
+            Waiting::Counted
         };
         Self {
             layout,
             severity,
             lease: Duration::from_secs(rng.choice([1, 2, 6, 30]).unwrap()),
             max_latency: rng.choice([1, 3, 15]).unwrap(),
-            acknowledges: matches!(layout, Layout::Sentinel | Layout::Cluster) && rng.bool(),
+            waiting,
             has_slow_links: !matches!(layout, Layout::Quorum(_))
                 && (severity == Severity::None || rng.bool()),
         }
     }
 
+    /// Returns `true` if the clients wait for a replica.
+    pub(super) fn acknowledges(self) -> bool {
+        self.layout.has_replicas() && self.waiting != Waiting::Off
+    }
+
     /// Chooses the link of a new process.
     pub(super) fn link(self, rng: &mut fastrand::Rng) -> Link {
         // An acknowledged acquisition needs a lease of about nine round trips.
-        let is_lease_too_short = self.acknowledges && self.lease <= Duration::from_secs(2);
+        let is_lease_too_short = self.acknowledges() && self.lease <= Duration::from_secs(2);
         match rng.u8(..4) {
             0 if self.has_slow_links && !is_lease_too_short => {
                 Link { distance: ms(rng.u64(90..=125)), ..Link::default() }
@@ -93,13 +119,13 @@ impl Plan {
 
     /// Returns `true` if the servers keep everything that the clients rely on.
     pub(super) fn keeps_data(self) -> bool {
-        matches!(self.severity, Severity::None | Severity::Clients | Severity::WithinAssumptions)
+        !matches!(self.severity, Severity::DataLoss | Severity::ClockSteps)
     }
 
     /// Returns `true` if no fault loses a write. Clients wait for the replica only where a hold depends on it, so a
     /// failover can lose the changes of a latch or barrier.
     pub(super) fn keeps_every_write(self) -> bool {
-        self.keeps_data() && !self.acknowledges
+        self.keeps_data() && !self.acknowledges()
     }
 
     /// Returns how long an acquisition may take once no fault is active.

@@ -50,7 +50,7 @@ impl SlotLog {
             Once::Ran(Ran { record: Ok(success), .. }) => (success, true),
             // With acknowledgement a primary may crash, and only the caller that wrote the record waited for the
             // replica.
-            Once::AlreadyDone(success) => (success, !self.plan.acknowledges),
+            Once::AlreadyDone(success) => (success, !self.plan.acknowledges()),
             Once::Ran(_) | Once::Failed(()) => return,
         };
         self.with_slot(slot, |runs| {

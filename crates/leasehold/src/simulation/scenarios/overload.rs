@@ -6,11 +6,11 @@ use leasehold_testkit::checkers::Rule;
 use tokio::time::{Instant, sleep};
 
 use super::scene::Scene;
-use crate::ErrorKind;
 use crate::base::test_size;
 use crate::simulation::contenders::{Contenders, GiveUp, Instance, NAME, Primitive};
 use crate::simulation::ms;
 use crate::simulation::world::Layout;
+use crate::{Ack, ClientBuilder, ErrorKind};
 
 const THOUSAND: Contenders = Contenders {
     primitive: Primitive::Lock,
@@ -26,22 +26,29 @@ const MEDIUM: Contenders = Contenders { callers: 200, limit: ms(250), ..SMALL };
 
 const BOTH: &[GiveUp] = &[GiveUp::MaxWait, GiveUp::DropFuture];
 
-async fn instance(scene: &Scene, name: &str) -> Instance {
+async fn instance(scene: &Scene, name: &str, ack: Option<Ack>) -> Instance {
     if let Layout::Quorum(_) = scene.deployment.layout {
         let peer = scene.quorum_peer(name, scene.deployment.quorum_builder().settle(Duration::ZERO)).await;
         return (peer.process, peer.any, None);
     }
-    let peer = scene.peer(name, scene.deployment.builder()).await;
+    let peer =
+        scene.peer(name, ack.into_iter().fold(scene.deployment.builder(), ClientBuilder::acknowledge)).await;
     (peer.process.clone(), peer.any.clone(), Some(peer.client().clone()))
 }
 
 /// Compares the crowd's holds with those of callers that never give up. `latency` is half of the round trip in ms.
-fn assert_keeps_throughput(layout: Layout, latency: (u64, u64), crowd: Contenders, ways: &[GiveUp]) {
+fn assert_keeps_throughput(
+    layout: Layout,
+    ack: Option<Ack>,
+    latency: (u64, u64),
+    crowd: Contenders,
+    ways: &[GiveUp],
+) {
     Scene::run(layout, async |scene| {
         scene.world.network().latency = latency.0..=latency.1;
         let mut instances = Vec::new();
         for name in ["a", "b", "c", "d"] {
-            instances.push(instance(&scene, name).await);
+            instances.push(instance(&scene, name, ack).await);
         }
         let patient = Contenders { give_up: GiveUp::Never, callers: 16, ..crowd };
         let capacity = patient.run(&scene.history, &instances).await.len();
@@ -67,28 +74,28 @@ fn assert_keeps_throughput(layout: Layout, latency: (u64, u64), crowd: Contender
 #[test]
 fn limited_waits_keep_a_lock_busy() {
     let crowd = test_size::choose(MEDIUM, THOUSAND, THOUSAND);
-    assert_keeps_throughput(Layout::Standalone, (1, 2), crowd, &[GiveUp::MaxWait]);
+    assert_keeps_throughput(Layout::Standalone, None, (1, 2), crowd, &[GiveUp::MaxWait]);
 }
 
 #[test]
 fn limited_waits_keep_a_lock_in_a_cluster_busy() {
     let crowd = test_size::choose(SMALL, THOUSAND, THOUSAND);
-    for latency in [(1, 2), (1, 1)] {
-        assert_keeps_throughput(Layout::Cluster, latency, crowd, &[GiveUp::MaxWait]);
+    for (ack, latency) in [(None, (1, 2)), (Some(Ack::none()), (1, 1))] {
+        assert_keeps_throughput(Layout::Cluster, ack, latency, crowd, &[GiveUp::MaxWait]);
     }
 }
 
 #[test]
 fn dropped_waits_keep_a_lock_busy() {
     let crowd = test_size::choose(MEDIUM, THOUSAND, THOUSAND);
-    assert_keeps_throughput(Layout::Standalone, (1, 2), crowd, &[GiveUp::DropFuture]);
+    assert_keeps_throughput(Layout::Standalone, None, (1, 2), crowd, &[GiveUp::DropFuture]);
 }
 
 #[test]
 fn every_primitive_keeps_its_throughput() {
     let ways = test_size::choose(&[GiveUp::MaxWait][..], BOTH, BOTH);
     for primitive in test_size::sample(Primitive::ALL, 2) {
-        assert_keeps_throughput(Layout::Standalone, (1, 2), Contenders { primitive, ..SMALL }, ways);
+        assert_keeps_throughput(Layout::Standalone, None, (1, 2), Contenders { primitive, ..SMALL }, ways);
     }
 }
 
@@ -99,7 +106,7 @@ fn every_distant_deployment_keeps_its_throughput() {
     for layout in [Layout::Sentinel, Layout::Cluster, Layout::Quorum(3)] {
         for callers in test_size::sample([27, 90], 2) {
             let crowd = Contenders { callers, limit: ms(500), duration: ms(2_500), ..SMALL };
-            assert_keeps_throughput(layout, (9, 11), crowd, ways);
+            assert_keeps_throughput(layout, None, (9, 11), crowd, ways);
         }
     }
 }
@@ -115,7 +122,7 @@ fn any_limit_ends_with_the_hold_or_busy_on_a_healthy_server() {
             scene.world.network().latency = 10..=10;
             for primitive in primitives {
                 for limit in [Duration::from_nanos(1), ms(15), ms(35), ms(75), ms(135), ms(300)] {
-                    let caller = instance(&scene, "caller").await;
+                    let caller = instance(&scene, "caller", None).await;
                     let mut guards = Vec::new();
                     let (error, took) = loop {
                         let started = Instant::now();

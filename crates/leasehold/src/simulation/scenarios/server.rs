@@ -44,7 +44,12 @@ fn check(layout: Layout, effect: Effect, fault: impl AsyncFn(&mut Scene)) {
     Scene::run(layout, async move |mut scene| {
         scene.world.network().latency = 2..=8;
         let builder = scene.deployment.builder().command_timeout(ms(300)).retry(ms(10), ms(100), ms(10));
-        let ack = (effect == Effect::AcknowledgedHoldsLost).then(|| Ack::replicas(1).timeout(ms(100)));
+        let ack = match effect {
+            Effect::AcknowledgedHoldsLost => Some(Ack::replicas(1).timeout(ms(100))),
+            // Otherwise a failover would leave nothing for the fence to refuse.
+            Effect::TwoHolders => Some(Ack::none()),
+            _ => None,
+        };
         let builder = ack.into_iter().fold(builder, ClientBuilder::acknowledge);
         let peers = [scene.peer("a", builder.clone()).await, scene.peer("b", builder.clone()).await];
         let idle = scene.peer("idle", builder).await;

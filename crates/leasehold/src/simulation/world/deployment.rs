@@ -1,5 +1,7 @@
 //! The servers of one deployment, and the changes that an operator, a Sentinel or the cluster makes to them.
 
+mod failover;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -7,18 +9,17 @@ use leasehold_model::{Change, ClusterView, Mode, Monitored, SlotRange};
 use leasehold_testkit::slot_of;
 use tokio::time::sleep;
 
+pub(in crate::simulation) use self::failover::Failover;
 use super::World;
-use super::network::Host;
 use crate::{Client, ClientBuilder, QuorumClient};
 
 const SLOTS: u16 = 16_384;
 
-/// The time in which the Sentinels or the cluster notice that a primary has failed.
-const DETECTION: Duration = Duration::from_secs(1);
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::simulation) enum Layout {
     Standalone,
+    /// A primary and a replica, of which the primary always has the clients' address.
+    OneAddress,
     /// A primary, a replica and three Sentinels.
     Sentinel,
     /// Three primaries with a replica each.
@@ -27,16 +28,10 @@ pub(in crate::simulation) enum Layout {
     Quorum(usize),
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::simulation) enum Failover {
-    /// The replica catches up first, so nothing is lost. The old primary closes its connections.
-    Planned,
-    /// As planned, but with `REPLICAOF` and `SENTINEL MONITOR`: connections stay open, and the epoch falls to zero.
-    ByHand,
-    /// The primary is killed, and returns as an empty replica.
-    Crash,
-    /// The primary is cut off from its replica, and keeps serving its clients for a while after the promotion.
-    Isolation,
+impl Layout {
+    pub(in crate::simulation) fn has_replicas(self) -> bool {
+        matches!(self, Self::OneAddress | Self::Sentinel | Self::Cluster)
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -52,22 +47,24 @@ pub(in crate::simulation) struct Deployment {
     shards: Vec<Shard>,
     sentinels: Vec<usize>,
     epoch: u64,
+    /// The time in which the Sentinels or the cluster notice that a primary has failed.
+    detection: Duration,
     /// The first slot of each range, and its shard.
     slots: BTreeMap<u16, usize>,
 }
 
 impl Deployment {
     pub(in crate::simulation) fn start(world: &World, layout: Layout) -> Self {
-        let (shards, has_replicas, sentinels) = match layout {
-            Layout::Standalone => (1, false, 0),
-            Layout::Sentinel => (1, true, 3),
-            Layout::Cluster => (3, true, 0),
-            Layout::Quorum(servers) => (servers, false, 0),
+        let (shards, sentinels) = match layout {
+            Layout::Standalone | Layout::OneAddress => (1, 0),
+            Layout::Sentinel => (1, 3),
+            Layout::Cluster => (3, 0),
+            Layout::Quorum(servers) => (servers, 0),
         };
         let add = |name: String| world.network().add_machine(name + ":6379");
         let shard = |n| Shard {
             primary: add(format!("redis-{n}a")),
-            replica: has_replicas.then(|| add(format!("redis-{n}b"))),
+            replica: layout.has_replicas().then(|| add(format!("redis-{n}b"))),
         };
         let deployment = Self {
             layout,
@@ -76,6 +73,7 @@ impl Deployment {
             shards: (0..shards).map(shard).collect(),
             sentinels: (0..sentinels).map(|n| add(format!("sentinel-{n}"))).collect(),
             epoch: 0,
+            detection: Duration::from_secs(1),
             slots: [(0, 0), (SLOTS / 3, 1), (SLOTS / 3 * 2, 2)].into(),
         };
         for machine in deployment.machines() {
@@ -83,7 +81,7 @@ impl Deployment {
             world.network().boot(machine, mode);
         }
         for Shard { primary, replica } in &deployment.shards {
-            replica.inspect(|replica| world.network().set_primary(*replica, Some(*primary)));
+            replica.inspect(|replica| world.network().attach(*replica, *primary));
         }
         deployment
     }
@@ -94,6 +92,10 @@ impl Deployment {
 
     pub(in crate::simulation) fn primaries(&self) -> Vec<usize> {
         self.shards.iter().map(|shard| shard.primary).collect()
+    }
+
+    pub(in crate::simulation) fn replica_of(&self, shard: usize) -> usize {
+        self.shards[shard].replica.expect("there is no replica")
     }
 
     pub(in crate::simulation) fn sentinels(&self) -> &[usize] {
@@ -143,7 +145,7 @@ impl Deployment {
                 format!("redis-sentinel://{}?sentinelServiceName=main", list(&self.sentinels))
             }
             Layout::Cluster => format!("redis-cluster://{}", list(&[0, 2, 4])),
-            Layout::Standalone | Layout::Quorum(_) => format!("redis://{}", list(&[0])),
+            Layout::Standalone | Layout::OneAddress | Layout::Quorum(_) => "redis://redis-0a:6379".to_owned(),
         })
     }
 
@@ -155,7 +157,7 @@ impl Deployment {
     fn mode_of(&self, machine: usize) -> Mode {
         if self.sentinels.contains(&machine) {
             let primary = self.address(self.shards[0].primary);
-            let down_after = DETECTION.as_secs() * 1_000;
+            let down_after = self.detection.as_millis().try_into().unwrap();
             return Mode::Sentinel(Some(Monitored {
                 name: "main".to_owned(),
                 primary,
@@ -209,15 +211,6 @@ impl Deployment {
         });
     }
 
-    /// Waits until each replica has had a moment without lag.
-    async fn wait_until_replicated(&self) {
-        for replica in self.shards.iter().filter_map(|shard| shard.replica) {
-            while !self.world.network().is_replicated(replica) {
-                sleep(Duration::from_millis(1)).await;
-            }
-        }
-    }
-
     /// Restarts a server in the same role.
     pub(in crate::simulation) async fn restart(
         &mut self,
@@ -242,71 +235,6 @@ impl Deployment {
             self.shards.iter().filter(|shard| shard.primary == machine || shard.replica == Some(machine));
         for (primary, replica) in own.filter_map(|shard| Some((shard.primary, shard.replica?))) {
             network.set_primary(replica, Some(primary));
-        }
-    }
-
-    /// Replaces the primary of a shard with its replica, and makes it that server's replica.
-    pub(in crate::simulation) async fn fail_over(&mut self, shard: usize, how: Failover) {
-        let Shard { primary: old, replica: Some(new) } = self.shards[shard] else {
-            panic!("there is no replica")
-        };
-        self.wait_until_replicated().await;
-        let partition = (Host::Server(old), Some(Host::Server(new)));
-        match how {
-            Failover::Planned | Failover::ByHand => {
-                let mut network = self.world.network();
-                let data = network.with_server(old, |server| server.snapshot()).unwrap();
-                network.with_server(new, |server| server.apply(data));
-            }
-            Failover::Crash => drop(self.world.network().kill(old)),
-            Failover::Isolation => self.world.network().partitions.push(partition),
-        }
-        if matches!(how, Failover::Crash | Failover::Isolation) {
-            sleep(DETECTION).await;
-        }
-        self.shards[shard] = Shard { primary: new, replica: Some(old) };
-        self.epoch = if how == Failover::ByHand { 0 } else { self.epoch + 1 };
-        self.world.network().set_primary(new, None);
-        let event = if how == Failover::ByHand { "+monitor" } else { "+switch-master" };
-        self.inform(new, event);
-        if matches!(how, Failover::Planned | Failover::ByHand) {
-            self.demote(old, new, how == Failover::Planned);
-        }
-        self.inform_gradually(&[old, new], event).await;
-        match how {
-            Failover::Planned | Failover::ByHand => {}
-            Failover::Crash => self.restart(old, Duration::ZERO, false).await,
-            Failover::Isolation => {
-                self.pause_up_to(3_000).await;
-                self.change_view(old, |view| view.is_down = true);
-                self.pause_up_to(3_000).await;
-                self.world.network().partitions.retain(|other| *other != partition);
-                self.demote(old, new, true);
-            }
-        }
-    }
-
-    /// Promotes the replica of a cluster's shard, and gives it the old primary's address. No connection is closed.
-    pub(in crate::simulation) async fn replace_primary(&mut self, shard: usize) {
-        let Shard { primary: old, replica: Some(new) } = self.shards[shard] else {
-            panic!("there is no replica")
-        };
-        self.wait_until_replicated().await;
-        for (machine, address) in [(old, self.address(new)), (new, self.address(old))] {
-            self.world.network().machines[machine].address = address;
-        }
-        self.shards[shard] = Shard { primary: new, replica: Some(old) };
-        self.world.network().set_primary(new, None);
-        self.world.network().set_primary(old, Some(new));
-        self.machines().for_each(|machine| self.inform(machine, ""));
-    }
-
-    /// A Sentinel closes the connections of a server that it reconfigures.
-    fn demote(&self, old: usize, new: usize, is_by_sentinel: bool) {
-        self.inform(old, "");
-        self.world.network().set_primary(old, Some(new));
-        if is_by_sentinel && self.layout == Layout::Sentinel {
-            self.world.network().close_connections(old);
         }
     }
 

@@ -19,6 +19,10 @@ pub(in crate::simulation) struct Machine {
     pub(super) server: Option<Server>,
     /// The machine whose changes this one receives.
     pub(super) primary: Option<usize>,
+    /// How much longer than other packets a change takes to reach this replica.
+    pub(in crate::simulation) replication_delay: Duration,
+    /// When this replica last connected to a primary, or acknowledged a change late.
+    pub(super) lagged_at: Duration,
     /// For a Sentinel: since when its pings have not reached the primary that it names.
     pub(super) pings_fail_since: Option<Duration>,
     /// The server does nothing before this time.
@@ -47,6 +51,8 @@ impl Machine {
             address,
             server: None,
             primary: None,
+            replication_delay: Duration::ZERO,
+            lagged_at: Duration::ZERO,
             pings_fail_since: None,
             busy_until: Duration::ZERO,
             is_frozen: false,

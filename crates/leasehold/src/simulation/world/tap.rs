@@ -66,12 +66,18 @@ impl Tap {
                 "subscribe".to_owned()
             }
             ("SSUBSCRIBE", _) => "ssubscribe".to_owned(),
+            // A timer repeats this request, so the log leaves it out.
+            ("INFO", _) if *arguments == ["replication"] => return self.next_fault("replication"),
             _ => return Fault::Pass,
         };
-        let mut plans = self.plans.iter_mut().filter(|(pattern, _)| matches(&request, pattern));
-        let fault = plans.find_map(|(_, faults)| faults.next());
+        let fault = self.next_fault(&request);
         self.log.push(request);
-        fault.unwrap_or(Fault::Pass)
+        fault
+    }
+
+    fn next_fault(&mut self, request: &str) -> Fault {
+        let mut plans = self.plans.iter_mut().filter(|(pattern, _)| matches(request, pattern));
+        plans.find_map(|(_, faults)| faults.next()).unwrap_or(Fault::Pass)
     }
 
     /// Describes a script call by its operation and the numbers of its owners, as in `try 1`, `wait 1`, `claim 1` and

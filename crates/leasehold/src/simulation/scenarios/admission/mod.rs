@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use super::scene::{Peer, Scene};
 use crate::simulation::ms;
 use crate::simulation::world::Layout;
-use crate::{Error, Lock};
+use crate::{Ack, ClientBuilder, Error, Lock};
 
 const SECOND: Duration = ms(1_000);
 const LIMIT: Duration = SECOND;
@@ -43,6 +43,10 @@ struct Shop {
 
 impl Shop {
     async fn open(scene: &Scene, clients: usize, wait: Wait) -> Self {
+        Self::open_with(scene, clients, wait, None).await
+    }
+
+    async fn open_with(scene: &Scene, clients: usize, wait: Wait, ack: Option<Ack>) -> Self {
         let mut peers = Vec::new();
         for index in 0..clients {
             let name = format!("shop{index}");
@@ -50,7 +54,8 @@ impl Shop {
                 scene.quorum_peer(&name, scene.deployment.quorum_builder().settle(Duration::ZERO)).await
             } else {
                 // A simulated ping waits behind the requests of all connections, and would raise an adaptive timeout.
-                scene.peer(&name, scene.deployment.builder().command_timeout(SECOND)).await
+                let builder = scene.deployment.builder().command_timeout(SECOND);
+                scene.peer(&name, ack.into_iter().fold(builder, ClientBuilder::acknowledge)).await
             });
         }
         Self { peers, wait, orders: Arc::default(), finished: Arc::default(), errors: Arc::default() }
@@ -90,6 +95,11 @@ impl Shop {
             self.errors.lock().push(error);
         }
     }
+}
+
+fn name_on_first_shard(scene: &Scene, order: u64) -> String {
+    let mut names = (0..).map(|suffix| format!("order:{order}:{suffix}"));
+    names.find(|name| scene.deployment.shard_of(name) == 0).unwrap()
 }
 
 fn slow_down_servers(scene: &Scene) {

@@ -42,6 +42,19 @@ fn an_overloaded_service_keeps_finishing_work() {
     }
 }
 
+/// On one shard of a cluster, each hold needs a third script, which has the replica acknowledge it.
+#[test]
+fn new_calls_do_not_starve_the_holds_that_wait_for_a_replica() {
+    Scene::run(Layout::Cluster, async |scene| {
+        slow_down_servers(&scene);
+        let shop = Shop::open(&scene, 4, Wait::Timeout).await;
+        let name = |order| name_on_first_shard(&scene, order);
+        shop.sell_with(CAPACITY * 2, SECOND * 2, name).await;
+        let finished = shop.sell_with(CAPACITY * 2, SECOND * 3, name).await;
+        assert!(finished >= f64::from(CAPACITY) / 2.0, "{finished} orders a second");
+    });
+}
+
 #[test]
 fn other_work_of_an_overloaded_client_is_still_served() {
     Scene::run(Layout::Standalone, async |scene| {

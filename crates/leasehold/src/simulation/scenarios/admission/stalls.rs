@@ -11,26 +11,25 @@ const RATE: u32 = CAPACITY * 4 / 5;
 /// The orders are on one shard of a cluster, where they cannot share a batch.
 #[test]
 fn a_service_returns_to_its_full_rate_after_a_stall() {
-    for (clients, wait) in
-        test_size::sample([(4, Wait::Timeout), (4, Wait::TimeLimit), (20, Wait::TimeLimit)], 3)
-    {
+    // A hold that waits for a replica needs up to four requests instead of two.
+    let loads = [(None, RATE / 2), (Some(Ack::none()), RATE)];
+    let shops = [(4, Wait::Timeout), (4, Wait::TimeLimit), (20, Wait::TimeLimit)];
+    let cases = loads.into_iter().flat_map(|load| shops.map(|shop| (load, shop)));
+    for ((ack, offered), (clients, wait)) in test_size::sample(cases, 6) {
         Scene::run(Layout::Cluster, async |scene| {
             slow_down_servers(&scene);
-            let shop = Shop::open(&scene, clients, wait).await;
-            let name = |order| {
-                let mut names = (0..).map(|suffix| format!("order:{order}:{suffix}"));
-                names.find(|name| scene.deployment.shard_of(name) == 0).unwrap()
-            };
+            let shop = Shop::open_with(&scene, clients, wait, ack).await;
+            let name = |order| name_on_first_shard(&scene, order);
             let job = shop.peers[0].client().lock(&name(u64::MAX)).unwrap();
             let job = hold(&job.renewed(SECOND * 7).unwrap()).await;
-            shop.sell_with(RATE, SECOND, name).await;
+            shop.sell_with(offered, SECOND, name).await;
             scene.world.network().machines[0].is_frozen = true;
-            shop.sell_with(RATE, SECOND * 3, name).await;
+            shop.sell_with(offered, SECOND * 3, name).await;
             scene.world.network().machines[0].is_frozen = false;
-            shop.sell_with(RATE, SECOND * 2, name).await;
+            shop.sell_with(offered, SECOND * 2, name).await;
             for _ in 0..3 {
-                let rate = shop.sell_with(RATE, SECOND, name).await;
-                assert!(rate >= f64::from(RATE) * 0.95, "{wait:?}: {rate} orders a second");
+                let rate = shop.sell_with(offered, SECOND, name).await;
+                assert!(rate >= f64::from(offered) * 0.95, "{wait:?}, {ack:?}: {rate} orders a second");
             }
             release(job).await;
         });

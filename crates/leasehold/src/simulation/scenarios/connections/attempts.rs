@@ -18,7 +18,7 @@ async fn repeat_for(duration: Duration, call: impl AsyncFn()) {
 /// The client uses the primary without its Sentinels. Acknowledgement adds a fourth connection.
 #[test]
 fn an_outage_costs_the_attempts_of_one_connection() {
-    for (query, connections) in [("", 3), ("?replicas=1", 4)] {
+    for (query, connections) in [("?replicas=0", 3), ("", 4), ("?replicas=1", 4)] {
         Fixture::run(Sentinel, async |f| {
             let client = f.connect(Client::builder(&format!("redis://redis-0a:6379{query}"))).await;
             let guard = hold(&client.lock("a").unwrap()).await;

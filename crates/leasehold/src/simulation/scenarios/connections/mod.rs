@@ -13,6 +13,7 @@ mod quorum_locks;
 mod quorum_queue;
 mod quorum_stalls;
 mod refusals;
+mod replicas;
 mod sentinel;
 
 use std::time::Duration;

@@ -2,18 +2,16 @@
 
 use super::*;
 use crate::Ack;
+use crate::ClientBuilder;
 use crate::simulation::world::Host;
 
 /// Returns the commands and the holds in 300 ms of a sale, once its crowds have formed.
-fn measure(layout: Layout, clients: usize, sale: Sale) -> (usize, usize) {
+fn measure(layout: Layout, ack: Option<Ack>, clients: usize, sale: Sale) -> (usize, usize) {
     let measured = Mutex::new((0, 0));
     Scene::run(layout, async |scene| {
         let mut peers = Vec::new();
         for _ in 0..clients {
-            let builder = scene.deployment.builder();
-            // With acknowledgement, a refusal also needs a probe of the replicas.
-            let builder =
-                if layout == Layout::Sentinel { builder.acknowledge(Ack::replicas(1)) } else { builder };
+            let builder = ack.into_iter().fold(scene.deployment.builder(), ClientBuilder::acknowledge);
             peers.push(scene.peer("shop", builder).await);
         }
         let results = Arc::default();
@@ -27,8 +25,10 @@ fn measure(layout: Layout, clients: usize, sale: Sale) -> (usize, usize) {
 }
 
 fn assert_cost_follows_the_holds(layout: Layout, clients: usize, sale: Sale) {
-    let (commands, holds) = measure(layout, clients, sale);
-    let (more_commands, more_holds) = measure(layout, clients, Sale { rate: sale.rate * 10, ..sale });
+    // With a fixed count, a refusal also needs a probe of the replicas.
+    let ack = (layout == Layout::Sentinel).then(|| Ack::replicas(1));
+    let (commands, holds) = measure(layout, ack, clients, sale);
+    let (more_commands, more_holds) = measure(layout, ack, clients, Sale { rate: sale.rate * 10, ..sale });
     let case = format!(
         "{sale:?} on {layout:?}: {commands} and {more_commands} commands, {holds} and {more_holds} holds"
     );
@@ -64,8 +64,13 @@ fn the_commands_follow_the_holds_for_every_primitive_and_way_to_wait() {
 /// The oldest call is always about to be dropped, and could not finish its work.
 #[test]
 fn work_under_a_timeout_keeps_finishing() {
-    for (layout, at_least) in [(Layout::Standalone, 23), (Layout::Cluster, 20)] {
-        let (_, holds) = measure(layout, 4, Sale { wait: Wait::Timeout, ..SALE });
+    // The wait for a replica adds a round trip to each hand-over.
+    for (layout, ack, at_least) in [
+        (Layout::Standalone, None, 23),
+        (Layout::Cluster, Some(Ack::none()), 20),
+        (Layout::Cluster, None, 18),
+    ] {
+        let (_, holds) = measure(layout, ack, 4, Sale { wait: Wait::Timeout, ..SALE });
         assert!(holds >= at_least, "{holds} holds on {layout:?}");
     }
 }

@@ -89,11 +89,13 @@ fn idle_waiters_send_only_rechecks() {
         let (locks, _) = subscribed(&rig, 10).await;
         let _queue = (hold(&rig.lock).await, queue_up(&rig, &locks, 200).await);
         let commands = commands_during(&rig, sleep(LEASE * 3)).await;
-        let [rechecks, renewals, pings] =
-            ["EVALSHA", "EVAL", "PING"].map(|name| commands.iter().filter(|sent| *sent == name).count());
+        let [rechecks, renewals, pings, counts] = ["EVALSHA", "EVAL", "PING", "INFO"]
+            .map(|name| commands.iter().filter(|sent| *sent == name).count());
         // Push connections are pinged every 5 s, and command connections every 30 s.
         assert_eq!((rechecks, pings), (10 * 3, 10 * 18 + 11 * 3));
-        assert_eq!((renewals, commands.len()), (9, rechecks + renewals + pings), "{commands:?}");
+        // Each client looks for replicas every 4 s.
+        assert_eq!(counts, 11 * 22);
+        assert_eq!((renewals, commands.len()), (9, rechecks + renewals + pings + counts), "{commands:?}");
     });
 }
 

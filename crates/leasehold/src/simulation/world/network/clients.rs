@@ -18,6 +18,10 @@ impl Network {
         Host::Client(self.clients.len() - 1)
     }
 
+    pub(in crate::simulation) fn client_hosts(&self) -> impl Iterator<Item = Host> + use<> {
+        (0..self.clients.len()).map(Host::Client)
+    }
+
     fn client(&mut self, host: Host) -> &mut ClientHost {
         let Host::Client(index) = host else { panic!("{host:?} is not a client") };
         &mut self.clients[index]

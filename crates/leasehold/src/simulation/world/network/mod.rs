@@ -27,6 +27,9 @@ use super::interception::{PushFault, PushHook, RequestFault, RequestHook};
 use super::machine::{ADMIN, Machine};
 use super::occupancy::Occupancy;
 
+/// A replica keeps up if it acknowledges each change within this time.
+const MAX_LAG: Duration = Duration::from_millis(500);
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::simulation) enum Host {
     Client(usize),
@@ -61,8 +64,10 @@ enum Packet {
     Inbound(ClientId, Inbound),
     Close(ClientId),
     Admin(usize, Vec<Bytes>),
-    Change(usize, Change),
-    Acknowledge(usize, u64),
+    /// A change for a replica, and the time at which its primary sent it.
+    Change(usize, Change, Duration),
+    /// The offset of that change, and the same time.
+    Acknowledge(usize, u64, Duration),
 }
 
 /// What a client reads from a connection.
@@ -99,6 +104,8 @@ pub(in crate::simulation) struct Network {
     pub(in crate::simulation) distances: Vec<(Host, Duration)>,
     /// The partitions that deliver all packets as soon as they end.
     pub(in crate::simulation) partitions: Vec<Partition>,
+    /// Hosts that reach only each other. As with `partitions`, the other packets are delayed.
+    pub(in crate::simulation) island: Vec<Host>,
     /// The partitions that drop packets.
     lossy_partitions: Vec<Partition>,
     /// The latest delay of each lane whose first packet has been dropped.
@@ -128,6 +135,7 @@ impl Network {
             latency: 1..=1,
             distances: Vec::new(),
             partitions: Vec::new(),
+            island: Vec::new(),
             lossy_partitions: Vec::new(),
             repeat_delays: BTreeMap::new(),
             machines: Vec::new(),
@@ -206,7 +214,11 @@ impl Network {
 
     /// Returns `true` if a partition of either kind lies between two hosts.
     fn is_cut(&self, from: Host, to: Host) -> bool {
-        separates(&self.partitions, from, to) || separates(&self.lossy_partitions, from, to)
+        self.holds_back(from, to) || separates(&self.lossy_partitions, from, to)
+    }
+
+    fn holds_back(&self, from: Host, to: Host) -> bool {
+        separates(&self.partitions, from, to) || self.island.contains(&from) != self.island.contains(&to)
     }
 
     fn distance(&self, from: Host, to: Host) -> Duration {
@@ -222,7 +234,7 @@ impl Network {
         let (from, to) = self.ends(lane)?;
         let earliest = earliest + self.distance(from, to);
         match to {
-            _ if separates(&self.partitions, from, to) => None,
+            _ if self.holds_back(from, to) => None,
             Host::Server(index) if self.machines[index].is_frozen => None,
             Host::Server(index) => Some(earliest.max(self.machines[index].busy_until)),
             Host::Client(_) => Some(earliest),
@@ -281,17 +293,22 @@ impl Network {
                 self.with_server(socket.server, |server| server.disconnect(id));
             }
             Packet::Admin(index, command) => _ = self.execute(index, ADMIN, command),
-            Packet::Change(replica, change) => {
+            Packet::Change(replica, change, sent) => {
                 let offset = change.offset;
                 if self.with_server(replica, |server| server.apply(change)).is_some() {
                     self.send(
                         Lane::FromReplica(replica),
                         Duration::ZERO,
-                        Packet::Acknowledge(replica, offset),
+                        Packet::Acknowledge(replica, offset, sent),
                     );
                 }
             }
-            Packet::Acknowledge(replica, offset) => self.acknowledge(replica, Some(offset)),
+            Packet::Acknowledge(replica, offset, sent) => {
+                if self.now() > sent + MAX_LAG {
+                    self.machines[replica].lagged_at = self.now();
+                }
+                self.acknowledge(replica, Some(offset));
+            }
         }
     }
 

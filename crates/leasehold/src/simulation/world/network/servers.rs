@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold_model::{Change, Mode, Output, Server};
 
-use super::{Host, Inbound, Lane, Network, Packet};
+use super::{Host, Inbound, Lane, MAX_LAG, Network, Packet};
 use crate::simulation::world::machine::{ADMIN, Machine};
 
 impl Network {
@@ -65,7 +65,7 @@ impl Network {
         for replica in 0..self.machines.len() {
             let is_replica = self.machines[replica].primary == Some(index);
             for change in changes.iter().filter(|_| is_replica) {
-                self.send(Lane::ToReplica(replica), Duration::ZERO, Packet::Change(replica, change.clone()));
+                self.replicate(replica, change.clone());
             }
         }
         Some(result)
@@ -84,9 +84,21 @@ impl Network {
         self.with_server(index, |server| server.set_replica(primary.is_some()));
         let snapshot = primary.and_then(|primary| self.with_server(primary, |server| server.snapshot()));
         self.machines[index].primary = primary;
+        self.machines[index].lagged_at = self.now();
         if let Some(snapshot) = snapshot {
-            self.send(Lane::ToReplica(index), Duration::ZERO, Packet::Change(index, snapshot));
+            self.replicate(index, snapshot);
         }
+    }
+
+    /// Makes a server a replica that its primary lists at once.
+    pub(in crate::simulation) fn attach(&mut self, replica: usize, primary: usize) {
+        self.set_primary(replica, Some(primary));
+        self.acknowledge(replica, Some(0));
+    }
+
+    fn replicate(&mut self, replica: usize, change: Change) {
+        let delay = self.machines[replica].replication_delay;
+        self.send(Lane::ToReplica(replica), delay, Packet::Change(replica, change, self.now()));
     }
 
     /// Returns the latest time at which a server expires `key`, or zero if none has it. Returns `None` while a server
@@ -100,6 +112,20 @@ impl Network {
     /// Returns `true` if no change is on its way to a replica.
     pub(in crate::simulation) fn is_replicated(&self, replica: usize) -> bool {
         !self.lanes.contains_key(&Lane::ToReplica(replica))
+    }
+
+    /// Returns for how long a replica has been connected, and has acknowledged each change within [`MAX_LAG`].
+    pub(in crate::simulation) fn kept_up_for(&self, replica: usize) -> Duration {
+        let now = self.now();
+        let is_late = |lane| match self.lanes.get(&lane).map(|queue| &queue[0].1) {
+            Some(Packet::Change(.., sent) | Packet::Acknowledge(.., sent)) => now > *sent + MAX_LAG,
+            _ => false,
+        };
+        let Machine { primary, lagged_at, .. } = &self.machines[replica];
+        if primary.is_none() || is_late(Lane::ToReplica(replica)) || is_late(Lane::FromReplica(replica)) {
+            return Duration::ZERO;
+        }
+        now.saturating_sub(*lagged_at)
     }
 
     pub(super) fn acknowledge(&mut self, replica: usize, offset: Option<u64>) {

@@ -1,0 +1,93 @@
+//! The first count of a server process.
+
+use super::*;
+use crate::simulation::world::RequestFault;
+
+#[test]
+fn the_first_acquisition_does_not_overtake_the_first_count() {
+    Fixture::run(OneAddress, async |f| {
+        let lock = unused_lock(&f).await;
+        let mut delay = Some(RequestFault::Delayed(MOMENT * 3));
+        f.world.network().on_request(f.process.host, move |name| delay.take_if(|_| name == b"INFO"));
+        delay_replica(&f, MOMENT * 4);
+        let _guard = hold(&lock).await;
+        assert!(f.has(1, NAME));
+    });
+}
+
+#[test]
+fn a_new_client_does_not_wait_for_a_replica_whose_loss_is_confirmed() {
+    for layout in [Sentinel, Cluster] {
+        Fixture::run(layout, async |f| {
+            f.kill(1);
+            assert_takes(&unused_lock(&f).await, Duration::ZERO).await;
+            assert_eq!(logged("has no working replica"), 1);
+        });
+    }
+}
+
+#[test]
+fn a_new_client_in_a_minority_asks_until_its_primary_is_confirmed() {
+    for (layout, side) in [(Sentinel, &[0, 2][..]), (Cluster, &[0])] {
+        Fixture::run(layout, async |f| {
+            f.kill(1);
+            let lock = unused_lock(&f).await;
+            cut_off_with(&f, side);
+            assert_fails(lock.no_wait().acquire().await, Unavailable, "has 0 of its 1 replicas");
+            let mut waiter = f.queue(&lock).await;
+            assert_pending(SECOND * 10, &mut waiter).await;
+            f.world.network().island.clear();
+            release(ends_within(SECOND * 5, waiter).await.unwrap()).await;
+        });
+    }
+}
+
+/// The replica has been promoted, and the two Sentinels that reply first do not know it yet.
+#[test]
+fn a_new_client_awaits_the_leader_of_a_failover() {
+    Fixture::run(Sentinel, async |f| {
+        let lock = unused_lock(&f).await;
+        sleep(SECOND).await;
+        f.deployment.start_leading(4);
+        f.world.network().machines[4].request_delay = MOMENT * 2;
+        f.world.network().set_primary(1, None);
+        assert_fails(lock.no_wait().acquire().await, Unavailable, "a Sentinel reports a failover");
+    });
+}
+
+#[test]
+fn a_silent_sentinel_delays_a_new_client_by_a_limited_time() {
+    Fixture::run(Sentinel, async |f| {
+        f.kill(1);
+        f.freeze(4..5, true);
+        assert_takes(&unused_lock(&f).await, WITNESS_LIMIT).await;
+    });
+}
+
+#[test]
+fn a_restarted_primary_does_not_inherit_a_lowered_count() {
+    Fixture::run(OneAddress, async |mut f| {
+        let lock = used_lock(&f).await;
+        f.freeze(1..2, true);
+        assert_takes(&lock, PAUSE).await;
+        f.freeze(1..2, false);
+        f.deployment.restart(0, Duration::ZERO, true).await;
+        sleep(MOMENT).await;
+        delay_replica(&f, MOMENT * 4);
+        let _guard = hold(&lock).await;
+        assert!(f.has(1, NAME));
+    });
+}
+
+#[test]
+fn a_promoted_replica_does_not_inherit_the_count_of_its_primary() {
+    for layout in [OneAddress, Sentinel, Cluster] {
+        Fixture::run(layout, async |mut f| {
+            let lock = used_lock(&f).await;
+            f.deployment.fail_over(0, Failover::Crash).await;
+            f.kill(0);
+            sleep(SECOND * 3).await;
+            assert_takes(&lock, Duration::ZERO).await;
+        });
+    }
+}

@@ -1,0 +1,87 @@
+//! Default clients, which wait for the replicas that they have counted.
+//!
+//! The primary is machine 0, its replica machine 1, and the Sentinels are 2 to 4. In a cluster, the other primaries are
+//! machines 2 and 4.
+
+mod cost;
+mod falling;
+mod first_count;
+mod leases;
+mod restricted;
+mod rising;
+mod witnesses;
+
+use leasehold_model::Mode;
+
+use super::*;
+use crate::simulation::world::Layout::OneAddress;
+
+/// In a cluster, machine 0 stores this lock.
+const NAME: &str = "b";
+
+/// How long a client waits for a missing replica.
+const PAUSE: Duration = ms(2_000);
+
+/// How long a client waits for the servers that could replace the primary.
+const WITNESS_LIMIT: Duration = ms(700);
+
+const FALL: &str = "replicas acknowledge in time";
+const RISE: &str = "more replicas acknowledge";
+
+/// Returns a client and its lock, after a first acquisition.
+async fn used_client(f: &Fixture, builder: crate::ClientBuilder) -> (Client, Lock) {
+    let client = f.connect(builder).await;
+    let lock = client.lock(NAME).unwrap();
+    time_acquisition(&lock).await;
+    (client, lock)
+}
+
+async fn used_lock(f: &Fixture) -> Lock {
+    used_client(f, f.builder()).await.1
+}
+
+async fn unused_lock(f: &Fixture) -> Lock {
+    f.connect(f.builder()).await.lock(NAME).unwrap()
+}
+
+/// Acquires a free lock with `no_wait`, and releases it. Returns how long the acquisition took.
+async fn time_acquisition(lock: &Lock) -> Duration {
+    let started = Instant::now();
+    let guard = hold(lock).await;
+    let elapsed = started.elapsed();
+    release(guard).await;
+    elapsed
+}
+
+/// Checks that an acquisition succeeds at most three moments after `expected`.
+async fn assert_takes(lock: &Lock, expected: Duration) {
+    let elapsed = time_acquisition(lock).await;
+    assert!((expected..expected + MOMENT * 3).contains(&elapsed), "{elapsed:?} instead of {expected:?}");
+}
+
+/// Returns the count of the lock's primary. Unlike `health`, this sends nothing that could change it.
+fn count(lock: &Lock) -> u32 {
+    lock.driver.context.backend.status(&lock.spec.keys).replicas.unwrap_or(0)
+}
+
+fn logged(text: &str) -> usize {
+    Trace::current().count(text)
+}
+
+fn delay_replica(f: &Fixture, delay: Duration) {
+    f.world.network().machines[1].replication_delay = delay;
+}
+
+/// Gives machine 0 another replica, and returns it.
+fn add_replica(f: &Fixture) -> usize {
+    let mut network = f.world.network();
+    let replica = network.add_machine("redis-0c:6379".to_owned());
+    network.boot(replica, Mode::Standalone);
+    network.attach(replica, 0);
+    replica
+}
+
+/// Lets the client reach only these machines, which lose all others too.
+fn cut_off_with(f: &Fixture, machines: &[usize]) {
+    f.world.network().island = machines.iter().copied().map(Host::Server).chain([f.process.host]).collect();
+}
