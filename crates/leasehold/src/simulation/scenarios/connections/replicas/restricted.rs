@@ -81,7 +81,7 @@ fn a_server_that_hides_its_replicas_and_denies_wait_works() {
 #[test]
 fn a_proxy_may_refuse_info_with_any_text() {
     Fixture::run(OneAddress, async |f| {
-        let refusals = std::iter::repeat(Fault::Fail("unsupported command 'info'"));
+        let refusals = std::iter::repeat(Fault::Fail("Command is not supported"));
         f.tap().plans.push(("replication", Box::new(refusals)));
         assert_eq!(count(&used_lock(&f).await), 1);
     });
