@@ -65,9 +65,6 @@ impl Latch {
 
     /// Waits until the latch is open. The server notifies the client, which also checks every 30 s.
     ///
-    /// The wait can end early if its first request gets no reply and the server's clock was stepped back shortly after
-    /// the latch was closed. The server then mistakes the caller for a waiter of an earlier latch.
-    ///
     /// # Errors
     ///
     /// Fails if the server refuses permanently, another primitive uses the name, or the client is closed. While the

@@ -1,5 +1,6 @@
 //! A random workload under random faults. The seed decides the deployment, the options, the calls and the faults.
 
+mod calls;
 mod faults;
 mod fence_recovery;
 mod fenced;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use leasehold_testkit::checkers::Rule;
 
+use super::calls::Call;
 use crate::simulation::ms;
 use crate::simulation::world::Layout;
 
@@ -46,6 +47,8 @@ pub(super) struct Plan {
     pub(super) waiting: Waiting,
     /// Some clients are distant from the servers, or slow to connect.
     has_slow_links: bool,
+    /// The kind of most calls.
+    pub(super) favourite: Option<Call>,
 }
 
 /// How much slower than the plan's latency the network of one process is. This is no fault.
@@ -65,7 +68,7 @@ impl Link {
 
 impl Plan {
     /// The first 20 of every 32 seeds cover five severities on four kinds of deployment. Seeds 24 to 26 and 28 to 30 have
-    /// [`Severity::Replication`].
+    /// [`Severity::Replication`]. A third of the seeds from 32 on favour one kind of call.
     pub(super) fn new(seed: u64, rng: &mut fastrand::Rng) -> Self {
         let row = seed % PLAN_CYCLE / 4;
         let layout = match seed % 4 {
@@ -88,6 +91,7 @@ impl Plan {
         } else {
             Waiting::Counted
         };
+        let has_favourite = seed >= PLAN_CYCLE && seed.is_multiple_of(3);
         Self {
             layout,
             severity,
@@ -96,6 +100,7 @@ impl Plan {
             waiting,
             has_slow_links: !matches!(layout, Layout::Quorum(_))
                 && (severity == Severity::None || rng.bool()),
+            favourite: has_favourite.then(|| Call::favourite(rng)),
         }
     }
 

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
+use super::calls::Call;
 use super::fenced::FencedWrites;
 use super::plan::{Link, Plan, Severity};
 use super::rush::Rush;
@@ -140,22 +141,22 @@ impl Worker {
 
     /// Returns `None` if a call failed or found its primitive busy.
     async fn call(&mut self) -> Option<()> {
-        match (self.rng.u8(..25), self.client.clone()) {
-            (0, _) => self.observe().await,
-            (1 | 2, Some(client)) => self.read_or_write(&client).await,
-            (3 | 4, Some(client)) => self.take_permits(&client).await,
-            (5, Some(client)) => self.take_several(&client).await,
-            (6, Some(client)) => self.lead(&client).await,
-            (7, Some(client)) => self.run_slot(&client).await,
-            (8, Some(client)) => self.count_down(&client).await,
-            (9, Some(client)) => self.meet(&client).await,
-            (10, Some(client)) => self.hand_off(&client).await,
-            (11, _) if self.rng.u8(..4) == 0 => self.burst().await,
-            (11, _) if self.rng.bool() => self.rush().await,
-            (12 | 13, Some(client)) => self.take_number(&client).await,
-            (14 | 15, _) => self.ask_to_stop().await,
-            (16, Some(client)) => self.call_beside_unpolled_call(&client).await,
-            (20.., _) => self.run_work().await,
+        match (Call::next(self.shared.plan.favourite, &mut self.rng), self.client.clone()) {
+            (Call::Observe, _) => self.observe().await,
+            (Call::ReadOrWrite, Some(client)) => self.read_or_write(&client).await,
+            (Call::Permits, Some(client)) => self.take_permits(&client).await,
+            (Call::MultiLock, Some(client)) => self.take_several(&client).await,
+            (Call::Lead, Some(client)) => self.lead(&client).await,
+            (Call::Slot, Some(client)) => self.run_slot(&client).await,
+            (Call::Latch, Some(client)) => self.count_down(&client).await,
+            (Call::Barrier, Some(client)) => self.meet(&client).await,
+            (Call::HandOff, Some(client)) => self.hand_off(&client).await,
+            (Call::Burst, _) => self.burst().await,
+            (Call::Rush, _) => self.rush().await,
+            (Call::Number, Some(client)) => self.take_number(&client).await,
+            (Call::AskToStop, _) => self.ask_to_stop().await,
+            (Call::BesideUnpolledCall, Some(client)) => self.call_beside_unpolled_call(&client).await,
+            (Call::Work, _) => self.run_work().await,
             _ => self.take_lock().await,
         }
     }

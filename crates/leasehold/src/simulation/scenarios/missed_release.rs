@@ -67,7 +67,7 @@ fn subscribed_barrier_parties_fail_after_a_long_outage() {
 
 /// The waiter never learns its ticket, which would show that it belongs to the earlier latch.
 #[test]
-fn latch_waiter_leaves_if_the_latch_opened_and_closed_during_an_outage() {
+fn latch_waiter_without_a_ticket_waits_for_the_current_latch() {
     Scene::run(Layout::Standalone, async |scene| {
         let cut_off = scene.peer("cut off", scene.deployment.builder().without_push()).await;
         let other = scene.peer("other", scene.deployment.builder()).await;
@@ -87,7 +87,13 @@ fn latch_waiter_leaves_if_the_latch_opened_and_closed_during_an_outage() {
             // The side keys expire in a long outage.
             scene.world.network().admin(0, &["DEL", "{ready}:queue", "{ready}:waiters"]);
             disturb_scripts(&scene, &cut_off, None);
+            sleep(SHORT).await;
+            assert_eq!(latch.count_down().await.unwrap(), 0);
         };
-        join!(biased; timeout(SHORT, waiting.wait()), faults).0.expect("the waiter still waits").unwrap();
+        let wait = async {
+            waiting.wait().await.unwrap();
+            assert_eq!(latch.count().await.unwrap(), 0, "the waiter has left a closed latch");
+        };
+        join!(biased; wait, faults);
     });
 }

@@ -8,7 +8,7 @@ use std::task::Waker;
 use std::time::Duration;
 
 use crate::backend::api::{BackendError, BackendErrorKind, LastContact, Ticket};
-use crate::base::{Moment, OwnerId};
+use crate::base::{Kind, Moment, OwnerId};
 use crate::engine::state::cleanup_queue::{LeaveCause, ReleaseJob, ReleaseKind};
 use crate::engine::state::crowd::{Crowd, Weight};
 use crate::engine::state::sighting::Sighting;
@@ -435,16 +435,15 @@ impl PendingAcquire {
         }
     }
 
-    /// Returns since when this owner may have missed the message that lets it pass a latch or barrier. The next request
-    /// carries the result. From it, the server decides whether a party may have passed too long ago to be remembered,
-    /// and whether a latch has opened and closed again since a waiter without a ticket arrived.
+    /// Returns since when this owner may have missed the message that lets it pass a barrier. The next request carries
+    /// the result. From it, the server decides whether a party may have passed too long ago to be remembered.
     pub(super) fn last_contact(&self, now: Moment) -> LastContact {
-        // A request whose reply was lost may have queued the owner, so its age stands in for the time of arrival. An
-        // owner with a ticket does not need that estimate, because a ticket gives the server time of its arrival. Nor
-        // does one that asks for a hold, because it never passes. `unanswered_since` is `NEVER` if no reply was lost.
+        // A request whose reply was lost may have queued the owner, so its age stands in for the time of arrival.
+        // `unanswered_since` is `NEVER` if no reply was lost.
+        let is_party = self.spec.keys.kind() == Kind::Barrier;
         if self.queued_at > 0 {
             LastContact::QueuedAt(self.queued_at)
-        } else if !self.spec.share.is_hold() && self.ticket.is_none() && self.unanswered_since <= now {
+        } else if is_party && self.ticket.is_none() && self.unanswered_since <= now {
             LastContact::Unanswered(now.since(self.unanswered_since))
         } else {
             LastContact::None

@@ -48,12 +48,9 @@ local function may_be_forgotten(ctx, request, stored)
 end
 
 -- Returns whether the caller is older than the latch. It then waited for an earlier latch of the same name, which has
--- opened. The age of a waiter without a ticket is reduced by a tenth, because the client's clock may run faster. That
--- age is unusable if the server's clock has been stepped back to before the latch was closed.
-local function is_older_than_latch(ctx, request, record)
-  local estimate = request.unanswered_for and ctx.now >= record.born and ctx.now - request.unanswered_for * 900
-  local arrived = request.ticket and tonumber(request.ticket) or estimate
-  return arrived and arrived < record.born
+-- opened.
+local function is_older_than_latch(request, record)
+  return request.ticket and tonumber(request.ticket) < record.born
 end
 
 -- Returns the reply for a caller that already has `hold`.
@@ -178,7 +175,7 @@ local function acquire_share(keys, args, now, stamp)
   if hold then
     --@include own_hold_reply
     return own_hold_reply(ctx, request, record, stored, hold, grants)
-  elseif ctx.kind == 'l' and is_older_than_latch(ctx, request, record) then
+  elseif ctx.kind == 'l' and is_older_than_latch(request, record) then
     --@include remove_waiters
     remove_waiters(ctx, {request.owner})
     return admit(ctx, request, record, grants)

@@ -5,7 +5,7 @@
 -- KEYS  name, fence, queue, waiters, size
 -- ARGV  the five arguments of lock/acquire.lua, then kind, share, capacity (as this client knows it)
 --       The share is 0 for a latch or barrier. The capacity of a barrier is its number of parties.
---       A latch or barrier waiter that may have been queued before adds one of:
+--       A barrier waiter that may have been queued before adds one of:
 --         queued <us>      when it was last known to be in the queue
 --         unanswered <ms>  how long ago it sent a request whose reply was lost, if it has no ticket
 -- Replies
