@@ -95,7 +95,11 @@ const TARGETS: &[Target] = &[
     Target::new("Holds with 20 times too many callers", [OVERLOAD, OWN, "Load 20"], AtLeast(0.75))
         .versus_best(),
     // With a replica
-    Target::new("Time of a pair with a replica", [REPLICA, OWN, "1 task"], AtMost(1.0)).versus("redisson"),
+    Target::new("Time of a pair with a replica", [REPLICA, OWN, "1 task"], AtMost(1.0))
+        .versus("redisson")
+        .cause(
+            "The wait takes a round trip of its own, because the calls of a client share their connections.",
+        ),
     Target::new("The same for 64 tasks", [REPLICA, OWN, "64 tasks"], AtMost(0.5)).versus("redisson"),
     // Sizing. The limits of a server are the half that the page advises to plan for.
     Target::new(
