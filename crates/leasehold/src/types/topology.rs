@@ -38,6 +38,11 @@ use std::fmt;
 #[non_exhaustive]
 pub enum Topology {
     /// The client detects a standalone server, a cluster or a proxy when it connects.
+    ///
+    /// A client of one server or proxy looks up its host name every 5 s, also if you set the topology. If its address is
+    /// gone from the answer, it moves to the new server once that accepts writes, and loses the holds that are missing
+    /// there. A failed lookup, or another address of the same server, ends no hold. A server that hides `INFO` cannot be
+    /// recognized at another address, so a second move within ten minutes is delayed by a minute.
     #[default]
     Auto,
     /// One server process. Set this only if the server hides `INFO` or `CLIENT ID`: behind a sharding proxy it

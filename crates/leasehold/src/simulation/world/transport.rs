@@ -7,6 +7,8 @@
 //! - A command that times out before it is written is discarded, and one that is queued after the end never completes.
 
 use std::collections::VecDeque;
+use std::io;
+use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -23,7 +25,7 @@ use tokio::sync::{broadcast, mpsc, oneshot};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::network::{Host, Inbound, Network};
+use super::network::{Host, Inbound, Name, Network};
 use super::tap::{Fault, Tap};
 use crate::backend::transport::{
     Answer, Client, Command, Dialer, Purpose, Request, Transport, TransportTask,
@@ -40,17 +42,29 @@ pub(super) struct SimulatedDialer {
 }
 
 impl SimulatedDialer {
+    /// Returns the first address of a name that a test has pointed at machines, and `None` for any other host.
+    async fn resolve(&self, server: &Server) -> io::Result<Option<SocketAddr>> {
+        if !self.network.lock().names.contains_key(&*server.host) {
+            return Ok(None);
+        }
+        Ok(Some(self.look_up(server).await?[0]))
+    }
+
     async fn connect(&self, server: Server) -> Result<(Client, TransportTask), Error> {
-        let (id, inbound) = self.network.lock().open(self.host, &format!("{}:{}", server.host, server.port));
+        let resolved = self.resolve(&server).await?;
+        let (id, inbound) = self.network.lock().open(self.host, &address_of(&server, resolved));
         let mut socket = Socket { network: self.network.clone(), id, inbound };
         for command in [&["AUTH", "password"][..], &["CLIENT", "ID"], &["INFO", "server"], &[]] {
             match socket.inbound.recv().await {
-                Some(Inbound::Frame(Reply::Error(error))) => return Err(to_error(error)),
+                // fred does without the replies to `CLIENT ID` and `INFO`.
+                Some(Inbound::Frame(Reply::Error(error))) if !error.starts_with("NOPERM") => {
+                    return Err(to_error(error));
+                }
                 Some(Inbound::Accepted | Inbound::Frame(_)) if command.is_empty() => {}
                 Some(Inbound::Accepted | Inbound::Frame(_)) => {
                     socket.write(command.iter().map(|word| word.as_bytes().to_vec()));
                 }
-                Some(Inbound::Refused) => return Err(std::io::Error::from_raw_os_error(111).into()),
+                Some(Inbound::Refused) => return Err(io::Error::from_raw_os_error(111).into()),
                 Some(Inbound::Closed) | None => return Err(Error::new_canceled()),
             }
         }
@@ -58,8 +72,14 @@ impl SimulatedDialer {
         // Most connections receive no push message, and do not need these large buffers.
         let messages: LazyLock<_> = LazyLock::new(|| broadcast::Sender::new(4_096));
         let invalidations: LazyLock<_> = LazyLock::new(|| broadcast::Sender::new(4_096));
-        let transport =
-            Arc::new(SimulatedTransport { outbound, messages, invalidations, server, tap: self.tap.clone() });
+        let transport = Arc::new(SimulatedTransport {
+            outbound,
+            messages,
+            invalidations,
+            server,
+            resolved,
+            tap: self.tap.clone(),
+        });
         let (end, ended) = oneshot::channel();
         let served = transport.clone().serve(socket, queue).map(|error| drop(end.send(error)));
         // The process's task has no output, so another task waits for it.
@@ -67,6 +87,10 @@ impl SimulatedDialer {
         let result = task.then(|_| ended).map(|error| Err(error.unwrap_or_else(|_| Error::new_canceled())));
         Ok((transport, TransportTask::new(tokio::spawn(result))))
     }
+}
+
+fn address_of(server: &Server, resolved: Option<SocketAddr>) -> String {
+    resolved.map_or_else(|| format!("{}:{}", server.host, server.port), |address| address.to_string())
 }
 
 impl Dialer for SimulatedDialer {
@@ -79,12 +103,24 @@ impl Dialer for SimulatedDialer {
         Box::pin(within(Some(limit), self.connect(config.server.hosts().remove(0))))
     }
 
+    fn look_up<'a>(&'a self, server: &'a Server) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>> {
+        let answer = self.network.lock().names.get_mut(&*server.host).map(Name::look_up);
+        Box::pin(async {
+            match answer {
+                Some(None) => std::future::pending().await,
+                Some(Some(answer)) if !answer.is_empty() => Ok(answer),
+                _ => Err(io::Error::other("failed to lookup address information")),
+            }
+        })
+    }
+
     fn probe<'a>(&'a self, server: &'a Server, limit: Duration) -> BoxFuture<'a, Option<Answer>> {
-        let answer = self.network.lock().probe(self.host, &format!("{}:{}", server.host, server.port));
-        let answer = answer.filter(|(_, delay)| *delay <= limit);
-        Box::pin(
-            sleep(answer.map_or(limit, |(_, delay)| delay)).map(move |()| answer.map(|(answer, _)| answer)),
-        )
+        Box::pin(async move {
+            let address = address_of(server, self.resolve(server).await.ok()?);
+            let answer = self.network.lock().probe(self.host, &address).filter(|(_, delay)| *delay <= limit);
+            sleep(answer.map_or(limit, |(_, delay)| delay)).await;
+            answer.map(|(answer, _)| answer)
+        })
     }
 
     fn closes_at_client_id<'a>(&'a self, _: &'a Config) -> BoxFuture<'a, bool> {
@@ -122,6 +158,7 @@ struct SimulatedTransport {
     messages: LazyLock<broadcast::Sender<Message>>,
     invalidations: LazyLock<broadcast::Sender<Invalidation>>,
     server: Server,
+    resolved: Option<SocketAddr>,
     tap: Option<Arc<Mutex<Tap>>>,
 }
 
@@ -259,6 +296,10 @@ impl Transport for SimulatedTransport {
 
     fn invalidations(&self) -> broadcast::Receiver<Invalidation> {
         self.invalidations.subscribe()
+    }
+
+    fn resolved_address(&self) -> Option<SocketAddr> {
+        self.resolved
     }
 
     fn quit(&self) -> Request<'_, ()> {

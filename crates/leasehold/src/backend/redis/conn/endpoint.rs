@@ -3,6 +3,7 @@
 //! That client's connection is not shared, because its traffic and retry settings would interfere with renewals.
 
 use std::fmt;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use fred::clients::Client;
@@ -10,9 +11,9 @@ use fred::interfaces::ClientLike;
 use fred::types::config::{Config, Server, ServerConfig};
 
 use super::endpoint_error::EndpointError;
-use super::parse_url;
 use super::provider::Provider;
 use super::route::{Address, Route};
+use super::{lookup, parse_url};
 use crate::types::Topology;
 
 /// One server and how to log in to it. The `Debug` output omits the password.
@@ -154,6 +155,16 @@ impl Endpoint {
     /// Returns the host and port, or `None` for a Unix socket.
     pub(crate) fn tcp_server(&self) -> Option<&Server> {
         if let ServerConfig::Centralized { server } = &self.config.server { Some(server) } else { None }
+    }
+
+    /// Returns the host and port, or `None` for an IP address or a Unix socket.
+    pub(crate) fn named_server(&self) -> Option<&Server> {
+        lookup::named_server(&self.config)
+    }
+
+    /// Returns the endpoint at one address of the host name.
+    pub(crate) fn pinned(&self, address: SocketAddr) -> Self {
+        Self { config: lookup::pin(&self.config, address), ..self.clone() }
     }
 
     pub(crate) fn database(&self) -> u8 {

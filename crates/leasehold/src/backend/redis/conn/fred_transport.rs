@@ -8,6 +8,8 @@
 //!
 //! Connections use RESP2. With RESP3, fred drops the invalidation for a flush and does not quote credentials.
 
+use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,7 +26,7 @@ use tokio::sync::broadcast::Receiver;
 use tokio::time::timeout;
 
 use super::transport::{self, Answer, Command, Dialer, Purpose, Request, Transport, TransportTask};
-use super::{addresses, hang_up};
+use super::{addresses, hang_up, lookup};
 use crate::backend::redis::codec::error::is_reply;
 
 /// The number of push messages that can wait for dispatch (about 2 MB). fred reads a whole TCP segment before it
@@ -34,7 +36,7 @@ const PUSH_BUFFER: usize = 4096;
 pub(crate) struct FredDialer;
 
 impl Dialer for FredDialer {
-    /// Tries another of the host's addresses if one drops packets.
+    /// Tries another of the host's addresses if one is unreachable or drops packets.
     fn dial<'a>(
         &'a self,
         config: &'a Config,
@@ -42,16 +44,35 @@ impl Dialer for FredDialer {
         limit: Duration,
     ) -> Request<'a, (transport::Client, TransportTask)> {
         Box::pin(async move {
+            let Some(server) = lookup::named_server(config) else {
+                return connect(config, None, purpose, limit).await;
+            };
+            let answer = timeout(limit, lookup::addresses(server)).await;
+            let answer = answer.map_err(|_| Error::new(ErrorKind::Timeout, ""))??;
+            let in_turn = async {
+                let mut result = Err(Error::new(ErrorKind::IO, "the host name has no address"));
+                for address in &answer {
+                    result = connect(config, Some(*address), purpose, limit).await;
+                    if !result.as_ref().is_err_and(is_unreachable) {
+                        break;
+                    }
+                }
+                result
+            };
             let elsewhere = async {
-                let config = addresses::avoid_silent(config, limit).await?;
-                Some(connect(&config, purpose, limit).await)
+                let address = addresses::avoid_silent(&answer, limit).await?;
+                Some(connect(config, Some(address), purpose, limit).await)
             };
             tokio::select! {
                 biased;
-                result = connect(config, purpose, limit) => result,
+                result = Box::pin(in_turn) => result,
                 Some(result) = Box::pin(elsewhere) => result,
             }
         })
+    }
+
+    fn look_up<'a>(&'a self, server: &'a Server) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>> {
+        Box::pin(lookup::addresses(server))
     }
 
     fn probe<'a>(&'a self, server: &'a Server, limit: Duration) -> BoxFuture<'a, Option<Answer>> {
@@ -63,18 +84,32 @@ impl Dialer for FredDialer {
     }
 }
 
+/// Returns `true` if the operating system could not open the connection. Any later error comes from the server, and the
+/// error of another address must not hide it.
+fn is_unreachable(error: &Error) -> bool {
+    // fred keeps only the `Debug` form of an I/O error.
+    let details = error.details();
+    let was_open =
+        ["ConnectionReset", "ConnectionAborted", "BrokenPipe"].iter().any(|kind| details.contains(kind));
+    details.starts_with("Os {") && !was_open
+}
+
+/// Connects, to `address` if the host name has been resolved to it.
+///
 /// Replaces fred's `init`, which leaves its task running if it is cancelled.
 async fn connect(
     config: &Config,
+    address: Option<SocketAddr>,
     purpose: Purpose,
     limit: Duration,
 ) -> Result<(transport::Client, TransportTask), Error> {
-    let client = build_client(config, purpose, limit)?;
+    let pinned = address.map(|address| lookup::pin(config, address));
+    let client = build_client(pinned.as_ref().unwrap_or(config), purpose, limit)?;
     let mut connected = client.reconnect_rx();
     let mut task = TransportTask::new(client.connect());
     tokio::select! {
         biased;
-        Ok(_) = connected.recv() => Ok((Arc::new(FredTransport(client)), task)),
+        Ok(_) = connected.recv() => Ok((Arc::new(FredTransport(client, address)), task)),
         ended = &mut task => Err(ended.ok().and_then(Result::err).unwrap_or_else(Error::new_canceled)),
     }
 }
@@ -114,7 +149,8 @@ fn build_client(config: &Config, purpose: Purpose, connect_timeout: Duration) ->
         .build()
 }
 
-pub(super) struct FredTransport(pub(super) Client);
+/// A client, and the address to which its host name was resolved.
+pub(super) struct FredTransport(pub(super) Client, pub(super) Option<SocketAddr>);
 
 impl Transport for FredTransport {
     /// Sends a custom command, because fred ignores options in its own script calls.
@@ -168,6 +204,10 @@ impl Transport for FredTransport {
 
     fn invalidations(&self) -> Receiver<Invalidation> {
         self.0.invalidation_rx()
+    }
+
+    fn resolved_address(&self) -> Option<SocketAddr> {
+        self.1
     }
 
     fn quit(&self) -> Request<'_, ()> {

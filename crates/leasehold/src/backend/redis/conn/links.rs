@@ -209,6 +209,12 @@ impl Links {
         self.changed.notify_waiters();
     }
 
+    /// Makes new requests wait for the next connection of `link`.
+    pub(crate) fn withdraw(&self, link: Link) {
+        self.state.lock().sessions[link as usize] = None;
+        self.changed.notify_waiters();
+    }
+
     pub(crate) fn note_failed_attempt(&self, link: Link, error: BackendError) {
         let mut state = self.state.lock();
         state.attempted[link as usize] = true;

@@ -9,6 +9,7 @@ pub(super) mod fred_transport;
 pub(super) mod hang_up;
 pub(super) mod links;
 mod login;
+mod lookup;
 mod parse_url;
 pub(super) mod provider;
 pub(super) mod redial;

@@ -2,6 +2,8 @@
 //!
 //! The traits describe fred's behaviour, and use its types for values and errors.
 
+use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,6 +52,9 @@ pub(crate) trait Dialer: Send + Sync {
         limit: Duration,
     ) -> Request<'a, (Client, TransportTask)>;
 
+    /// Returns the addresses of the server's host name. Dropping the future does not stop the lookup.
+    fn look_up<'a>(&'a self, server: &'a Server) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>>;
+
     /// Opens a TCP connection and closes it without sending anything. Returns `None` if the host has not answered within
     /// `limit`, which excludes the lookup of its name.
     fn probe<'a>(&'a self, server: &'a Server, limit: Duration) -> BoxFuture<'a, Option<Answer>>;
@@ -92,6 +97,9 @@ pub(crate) trait Transport: Send + Sync {
 
     /// Returns the invalidations that arrive from now on.
     fn invalidations(&self) -> Receiver<Invalidation>;
+
+    /// Returns the address that the connection leads to, if it was opened through a host name.
+    fn resolved_address(&self) -> Option<SocketAddr>;
 
     /// Closes the connection after the outstanding replies.
     fn quit(&self) -> Request<'_, ()>;

@@ -3,11 +3,13 @@
 //! `WAIT` blocks its connection, and covers only that connection's own writes. Automatic reconnection is off, because
 //! `WAIT` on a new connection would succeed at once.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
 
+use super::host_name::Destination;
 use super::state::NodeState;
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_demotion, is_reply};
@@ -21,6 +23,7 @@ use crate::types::Ack;
 
 pub(crate) struct AckConnection {
     connection: Connection,
+    destination: Arc<Destination>,
     run_id: Option<RunId>,
     is_kvrocks: bool,
     /// The latest pipeline has had all its replies, and none of them rules out another.
@@ -37,6 +40,7 @@ impl AckConnection {
         state.session(Link::Background, state.config.command_timeout).await?;
         let (connection, handshake) = state.open(Purpose::Commands).await?;
         Ok(Self {
+            destination: state.destinations.add(&connection, handshake.identity.as_ref()),
             connection,
             run_id: handshake.identity.as_ref().and_then(Identity::run_id),
             is_kvrocks: info_field(&handshake.info, "kvrocks_version:").is_some(),
@@ -50,7 +54,10 @@ impl AckConnection {
 
     /// Returns `true` if the connection can take a pipeline, and leads to the same process as the links.
     pub(super) fn is_current(&self, state: &NodeState) -> bool {
-        self.is_reusable && !self.connection.task.is_finished() && self.run_id == state.links.run_id()
+        self.is_reusable
+            && !self.connection.task.is_finished()
+            && !self.destination.moved.is_cancelled()
+            && self.run_id == state.links.run_id()
     }
 
     /// Returns a write that must precede `WAIT`, if the server needs one.

@@ -13,6 +13,7 @@ use uuid::Uuid;
 use super::admission::{Admission, monitor};
 use super::backend::RedisNode;
 use super::hazards::Reported;
+use super::host_name::{self, Destinations};
 use super::push_state::{PushState, TrackingTarget};
 use super::replicas::count::Replicas;
 use super::replicas::counter;
@@ -152,6 +153,7 @@ impl Connector {
                 trouble,
                 clock.clone(),
             ),
+            destinations: Destinations::default(),
             admission: Admission::new(clock.clone()),
             clock: clock.clone(),
             dialer,
@@ -195,6 +197,9 @@ impl Connector {
         }
         if state.config.ack == AckPolicy::Counted {
             tasks.push(background.spawn(counter::run(Arc::clone(&state))));
+        }
+        if host_name::is_followed(&state) {
+            tasks.push(background.spawn(host_name::run(Arc::clone(&state))));
         }
         if let Some(executor) = foreground {
             tasks.push(executor.start(Box::pin(supervise::run(Arc::clone(&state), Link::Foreground))));

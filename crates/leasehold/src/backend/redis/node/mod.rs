@@ -3,7 +3,8 @@
 //! A node has up to two command connections and one push connection. Each command connection has a
 //! [supervisor](supervise), a [batching task](batch) and a [monitor](admission::monitor) of its window. The
 //! [subscriber] owns the push connection, and one more task enables [tracking] of renewed keys. If [replicas] must
-//! [acknowledge] holds, that has its own connection and tasks. So do the commands of a [fence]. The tasks share a
+//! [acknowledge] holds, that has its own connection and tasks. So do the commands of a [fence]. A client of one
+//! address has a task that follows its [host name](host_name). The tasks share a
 //! [`NodeState`](state::NodeState), and end when the node is closed or dropped.
 //!
 //! Calls on one connection run in the order of their first poll. The exception is a call that gets `NOSCRIPT`,
@@ -25,6 +26,7 @@ mod fence_calls;
 pub(super) mod fence_link;
 mod hash_filter;
 mod hazards;
+mod host_name;
 mod inspect;
 mod observe;
 mod push_checks;

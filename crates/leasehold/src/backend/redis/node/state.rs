@@ -17,6 +17,7 @@ use super::ack_job::{Confirmation, Job};
 use super::admission::{Admission, Mark, Sample};
 use super::batch_queue::BatchQueue;
 use super::hazards::Reported;
+use super::host_name::Destinations;
 use super::push_state::{PushState, PushStatus, TrackingTarget};
 use super::replicas::count::Replicas;
 use super::replicas::witness::Witness;
@@ -54,6 +55,7 @@ pub(super) struct NodeState {
     pub(super) encoder: Encoder,
     pub(super) errors: ErrorDecoder,
     pub(super) links: Links,
+    pub(super) destinations: Destinations,
     pub(super) admission: Admission,
     /// One queue per link.
     pub(super) batches: [BatchQueue; 2],

@@ -18,6 +18,7 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
 
+use super::host_name::Destination;
 use super::push_checks::{is_alive, subscribe};
 use super::push_state::PushStatus;
 use super::shard_channels::MAX_UNCOUNTED;
@@ -39,6 +40,7 @@ const OPEN_ROUND_TRIPS: u32 = 6;
 /// An open push connection.
 struct Subscription {
     connection: Connection,
+    destination: Arc<Destination>,
     /// The server process that sends the messages, if it is known.
     run_id: Option<RunId>,
     messages: Receiver<Message>,
@@ -253,9 +255,10 @@ impl Subscriber<'_> {
             let refused = is_refusal(decoded.kind, error.details());
             return Err(if refused { OpenError::Refused(decoded) } else { OpenError::Failed(decoded) });
         }
+        let destination = state.destinations.add(&connection, handshake.identity.as_ref());
         state.tracking.set(handshake.identity);
         debug!(server = state.address(), "opened the push connection");
-        Ok(Subscription { connection, run_id, messages, invalidations })
+        Ok(Subscription { connection, destination, run_id, messages, invalidations })
     }
 
     /// Records a failed attempt, and returns the delay before the next one.
@@ -312,8 +315,13 @@ impl Subscriber<'_> {
 
     /// Passes messages to the handler until the subscription ends.
     async fn serve(&self, subscription: &mut Subscription) -> End {
-        let Subscription { connection: Connection { client, task }, run_id, messages, invalidations } =
-            subscription;
+        let Subscription {
+            connection: Connection { client, task },
+            destination,
+            run_id,
+            messages,
+            invalidations,
+        } = subscription;
         let push = &self.state.push;
         // The pings run concurrently with the loop below, so that a slow reply does not delay grants.
         let mut monitor = pin!(async {
@@ -350,6 +358,7 @@ impl Subscriber<'_> {
                 end = &mut monitor => return end,
                 end = &mut shards => return end,
                 _ = &mut *task => return End::Broken("the connection ended"),
+                () = destination.moved.cancelled() => return End::Broken("the host name has moved"),
                 () = push.reopen.notified() => return End::Broken("the server sees no subscriber"),
                 () = push.reconnected.notified() => {
                     if subscribe(self.state, client, self.state.command_timeout()).await.is_err() {

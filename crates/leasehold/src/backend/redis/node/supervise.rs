@@ -27,6 +27,7 @@ use tokio_util::sync::DropGuard;
 use tracing::{debug, warn};
 
 use super::fence_calls::FenceCalls;
+use super::host_name::Destination;
 use super::state::NodeState;
 use super::{hazards, reachability};
 use crate::backend::api::{BackendErrorKind, Result};
@@ -64,6 +65,7 @@ const UNSUPPORTED_DELAY: Duration = Duration::from_secs(10);
 struct Established {
     session: Arc<Session>,
     connection: Connection,
+    destination: Arc<Destination>,
     /// The reply to `INFO server`.
     info: String,
     _end: DropGuard,
@@ -126,7 +128,7 @@ impl Supervisor<'_> {
                 let delay = state.config.backoff.cap * demotions.clamp(1, 4);
                 replace_after = Instant::now() + delay + state.rng.below(delay / 4);
             }
-            let Established { connection, info, .. } = current.insert(next);
+            let Established { connection, destination, info, .. } = current.insert(next);
             let opened = Instant::now();
             let run_id = session.run_id();
             let check_hazards = async {
@@ -143,7 +145,7 @@ impl Supervisor<'_> {
                 self.connect().await
             };
             let when_superseded = async {
-                session.superseded.notified().await;
+                destination.moved.run_until_cancelled(session.superseded.notified()).await;
                 (self.connect().await, true)
             };
             let replacement = tokio::select! {
@@ -198,6 +200,14 @@ impl Supervisor<'_> {
                 state.encoder.set_push_run_id(session.run_id());
             }
         } else if let Some(previous) = previous.take() {
+            if let Role::Fence(calls) = self.role
+                && previous.destination.moved.is_cancelled()
+                && !previous.session.ended.is_cancelled()
+            {
+                // The connection still works, and its new address may lead to the same server.
+                self.links.withdraw(self.link);
+                calls.until_ended(&previous.session, &state.clock).await;
+            }
             Box::pin(retire(Arc::clone(state), previous, Arc::clone(session), false)).await;
         }
         self.links.install(self.link, session, was_superseded);
@@ -395,6 +405,7 @@ impl Supervisor<'_> {
             }
             result => result?,
         };
+        let destination = state.destinations.add(&connection, handshake.identity.as_ref());
         let session =
             Arc::new(Session::new(connection.client.clone(), handshake.identity, state.clock.now()));
         links.note_probe(self.link, &session, handshake.round_trip);
@@ -402,6 +413,7 @@ impl Supervisor<'_> {
             _end: session.ended.clone().drop_guard(),
             session,
             connection,
+            destination,
             info: handshake.info,
         })
     }

@@ -5,6 +5,7 @@ mod attempts;
 mod cluster;
 mod fence;
 mod fixture;
+mod host_name;
 mod outages;
 mod packet_loss;
 mod push;

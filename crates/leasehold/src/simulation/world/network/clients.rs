@@ -28,7 +28,8 @@ impl Network {
     }
 
     pub(super) fn machine_at(&self, address: &str) -> usize {
-        self.machines.iter().position(|machine| machine.address == address).expect("a known address")
+        let named = self.machines.iter().position(|machine| machine.address == address);
+        named.or_else(|| Self::machine_with_ip(address)).expect("a known address")
     }
 
     /// Opens a connection that sends nothing. Returns the answer and its delay, or `None` during a partition.

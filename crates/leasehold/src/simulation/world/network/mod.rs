@@ -5,6 +5,7 @@
 
 mod clients;
 mod describe;
+mod names;
 mod packet_loss;
 mod pings;
 mod servers;
@@ -21,6 +22,7 @@ use tokio::time::{Instant, timeout_at};
 use tracing::debug;
 
 use self::describe::{describe, describe_inbound};
+pub(super) use self::names::Name;
 pub(in crate::simulation) use self::packet_loss::OldConnections;
 use super::executions::Executions;
 use super::interception::{PushFault, PushHook, RequestFault, RequestHook};
@@ -111,6 +113,7 @@ pub(in crate::simulation) struct Network {
     /// The latest delay of each lane whose first packet has been dropped.
     repeat_delays: BTreeMap<Lane, Duration>,
     pub(in crate::simulation) machines: Vec<Machine>,
+    pub(in crate::simulation) names: BTreeMap<String, Name>,
     /// The number of connections that clients have begun to open.
     pub(in crate::simulation) attempts: usize,
     /// The number of further connections, on which they send nothing.
@@ -139,6 +142,7 @@ impl Network {
             lossy_partitions: Vec::new(),
             repeat_delays: BTreeMap::new(),
             machines: Vec::new(),
+            names: BTreeMap::new(),
             attempts: 0,
             probes: 0,
             occupancy: Occupancy::default(),

@@ -8,7 +8,7 @@ use crate::base::clock;
 fn session(run_id: u64) -> Arc<Session> {
     let identity = Identity { server: format!("{run_id:016x}"), client_id: 1, standalone: true };
     Arc::new(Session::new(
-        Arc::new(FredTransport(fred::clients::Client::default())),
+        Arc::new(FredTransport(fred::clients::Client::default(), None)),
         Some(identity),
         clock::now(),
     ))
@@ -59,7 +59,11 @@ fn requests_go_to_the_process_that_was_reached_last() {
 fn without_an_identity_a_reconnect_makes_the_other_link_reconnect_once() {
     let links = Links::new(None, Arc::default(), Clock::System);
     let [background, first, second, third] = [(); 4].map(|()| {
-        Arc::new(Session::new(Arc::new(FredTransport(fred::clients::Client::default())), None, clock::now()))
+        Arc::new(Session::new(
+            Arc::new(FredTransport(fred::clients::Client::default(), None)),
+            None,
+            clock::now(),
+        ))
     });
     links.install(Link::Background, &background, false);
     links.install(Link::Foreground, &first, false);
