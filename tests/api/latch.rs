@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use leasehold::ErrorKind;
 use leasehold_testkit::{Direction, Relay, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{builder_via, client, client_with_push, own_process, redis_only, retry_if_late};
+use leasehold_tests::{
+    builder_via, client, client_with_push, client_without_push, own_process, redis_only, retry_if_late,
+};
 use tokio::task::JoinSet;
 
 use crate::support::TIMEOUT;
@@ -100,23 +103,25 @@ async fn count_down_while_subscribing_is_not_missed() {
 
 /// The next caller finds no latch and releases all waiters.
 #[tokio::test]
-async fn deleted_latch_is_open() {
+async fn waiters_of_a_deleted_latch_fail() {
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;
-    let client = client(&server).await;
+    // A client that polls notices the deletion soon.
+    let client = client_without_push(&server).await;
     let latch = client.latch("a").unwrap();
     assert!(latch.try_close(2).await.unwrap().is_ok());
     let mut waiters = JoinSet::new();
     for _ in 0..5 {
         let latch = latch.clone();
-        waiters.spawn(async move { latch.wait().await.unwrap() });
+        waiters.spawn(async move { latch.wait().await.unwrap_err().kind() });
     }
     inspector.wait_for_queue_len("a", 5).await;
     let key = inspector.key("a");
     inspector.admin.call(&["DEL", &key]).await;
     assert_eq!(latch.count().await.unwrap(), 0);
     latch.wait().await.unwrap();
-    tokio::time::timeout(TIMEOUT, waiters.join_all()).await.expect("all waiters are released");
+    let errors = tokio::time::timeout(TIMEOUT, waiters.join_all()).await.expect("all waiters fail");
+    assert_eq!(errors, [ErrorKind::Lost; 5]);
 }
 
 /// There are more waiters than one script releases, and the latch is closed again before the second script

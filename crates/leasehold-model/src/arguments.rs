@@ -13,7 +13,9 @@ pub(crate) const SYNTAX: &str = "ERR syntax error";
 /// Rejects a wrong number of arguments, which Redis does before any other check.
 pub(crate) fn check_arity(name: &str, arguments: &[Bytes]) -> Outcome<()> {
     let allowed = match name {
-        "GET" | "STRLEN" | "INCR" | "TYPE" | "PTTL" | "HGETALL" | "HLEN" | "LLEN" | "ZCARD" => 1..=1,
+        "GET" | "STRLEN" | "INCR" | "TYPE" | "PTTL" | "PERSIST" | "HGETALL" | "HLEN" | "LLEN" | "ZCARD" => {
+            1..=1
+        }
         "LINDEX" | "HGET" | "HEXISTS" | "HSTRLEN" | "ZRANK" | "ZSCORE" | "PUBLISH" | "SPUBLISH" => 2..=2,
         "GETRANGE" => 3..=3,
         "EXISTS" | "DEL" | "UNLINK" => 1..=usize::MAX,

@@ -28,7 +28,7 @@ pub(crate) fn describe<'a>(name: &str, arguments: &'a [Bytes]) -> Option<(Access
         | "HGETALL" | "HEXISTS" | "HLEN" | "HSTRLEN" | "ZCARD" | "ZRANGE" | "ZRANK" | "ZSCORE" => {
             (Access::Read, first)
         }
-        "PEXPIRE" | "HDEL" | "ZREM" => (Access::Write, first),
+        "PEXPIRE" | "PERSIST" | "HDEL" | "ZREM" => (Access::Write, first),
         "SET" | "INCR" | "HSET" | "ZADD" => (Access::Grow, first),
         _ => return None,
     })
@@ -50,6 +50,10 @@ pub(crate) fn run(keys: &mut Keyspace, now: i64, name: &str, arguments: &[Bytes]
             Reply::Int(keys.get(key).map_or(-2, |entry| entry.expires_at.map_or(-1, |at| at - now)))
         }
         ("PEXPIRE", [key, ttl, options @ ..]) => pexpire(keys, now, key, integer(ttl)?, options)?,
+        ("PERSIST", [key]) => {
+            let expiring = keys.get(key).filter(|entry| entry.expires_at.is_some()).cloned();
+            count(expiring.map(|entry| keys.put(key, Some(Entry { expires_at: None, ..entry }))).iter().len())
+        }
         // The scripts only compare the size with a limit that no value in the model reaches.
         ("MEMORY", [_, key, ..]) => keys.get(key).map_or(Reply::Nil, |_| Reply::Int(128)),
         // The model has no lists.

@@ -14,7 +14,7 @@ use crate::version::{self, Version};
 pub const ACL_RULE: &str = "~<prefix>* ~{<prefix>* &<prefix>push:* \
     +evalsha +eval +ping +subscribe +client|setname +client|id +info +select \
     +client|tracking +client|caching \
-    +time +exists +type +pttl +pexpire +del \
+    +time +exists +type +pttl +pexpire +persist +del \
     +incr +set +get \
     +hset +hget +hmget +hgetall +hexists +hlen +hdel \
     +zadd +zrem +zrange +zrank +zscore +zcard \

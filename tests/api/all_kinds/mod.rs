@@ -3,6 +3,7 @@
 mod cancel;
 mod concurrency;
 mod fairness;
+mod foreign_fields;
 mod hold;
 mod loss;
 mod metrics;

@@ -48,6 +48,7 @@ pub(super) const EXPIRY: &[&str] = &[
     "SET K V XX PX T",
     "PEXPIRE K T",
     "PEXPIRE K T GT",
+    "PERSIST K",
     "PTTL K",
     "TIME",
 ];

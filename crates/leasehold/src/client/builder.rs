@@ -109,7 +109,7 @@ impl<C> ClientBuilder<C> {
 
     /// Sets the prefix of every key and of the push channel. Default: none.
     ///
-    /// A lock's name is a Redis key, so work that writes a key of the same name loses that data at the release. A prefix
+    /// A lock's name is a Redis key, so it must differ from the keys of your data. A prefix
     /// such as `lock:` keeps the locks apart from your data. It counts towards the limit of 4,096 bytes for a name.
     ///
     /// # ACL

@@ -78,7 +78,8 @@ impl Store {
         self.0.delete(name)
     }
 
-    /// Deletes everything, like a server that restarts without its data. Waiters queue again with their tickets.
+    /// Deletes everything, like a server that restarts without its data. Waiters queue again with their tickets,
+    /// except those of a latch, which fail with [`Lost`](crate::ErrorKind::Lost).
     pub fn clear(&self) {
         self.0.clear();
     }

@@ -95,7 +95,9 @@ impl Client {
     /// Returns a handle to the lock `name`, with the prefix prepended. Sends nothing.
     ///
     /// **A lock's name is a Redis key, so do not give it the name of your data.** If work writes the hash `product:7` under
-    /// the lock `product:7`, the release deletes that hash without an error. Put a prefix in the name, as in
+    /// the lock `product:7`, the release and later acquisitions fail with [`Foreign`](crate::ErrorKind::Foreign). The data
+    /// is kept, unless the lease expires or a field is named like one of the lock's, such as `owner`.
+    /// Put a prefix in the name, as in
     /// `lock:product:7`, or set one for all names with [`ClientBuilder::prefix`].
     ///
     /// The key differs from the name only if the name could be a key of another lock, such as `order:{42}:queue`.

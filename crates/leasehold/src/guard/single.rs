@@ -208,6 +208,9 @@ impl Guard {
     /// Fails if the server refuses permanently, for example after a permission was revoked. The hold has still
     /// ended for this process, and the lock is freed when the lease expires.
     ///
+    /// Fails with [`Foreign`](crate::ErrorKind::Foreign) if other data was written to the lock's key during the hold. The
+    /// hold has ended, and the data stays without an expiry. With several holders, only the last release reports this.
+    ///
     /// # Cancel safety
     ///
     /// This method is cancel safe. The hold ends at the first poll, and the release continues in the background.

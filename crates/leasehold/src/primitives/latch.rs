@@ -10,8 +10,10 @@ use crate::types::{Error, Refused, limits};
 /// A distributed countdown latch, which opens when its count reaches zero. Created by
 /// [`Client::latch`](crate::Client::latch). Cheap to clone.
 ///
-/// A latch is open until it is closed, and opens if its key is deleted. It can be closed again; earlier waiters are
-/// still released.
+/// A latch is open until it is closed. Once it has opened, it can be closed again; earlier waiters are still released.
+///
+/// The server stores nothing for an open latch. If it loses a closed one, the calls that already wait fail with
+/// [`Lost`](crate::ErrorKind::Lost), but later calls find the latch open.
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
@@ -69,6 +71,10 @@ impl Latch {
     ///
     /// Fails if the server refuses permanently, another primitive uses the name, or the client is closed. While the
     /// server is unreachable, it keeps retrying.
+    ///
+    /// Fails with [`Lost`](crate::ErrorKind::Lost) if the latch vanishes without opening, as when the server loses its
+    /// data or the key is deleted. The server remembers the last count-down for two minutes, so a waiter that is out of
+    /// contact for longer can also fail in this way.
     ///
     /// # Cancel safety
     ///

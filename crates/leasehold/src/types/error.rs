@@ -36,6 +36,7 @@ pub enum ErrorKind {
     /// The client was closed, or this process is a forked child of the one that created it. Create a new client.
     Closed,
     /// The hold is lost. Stop the protected work. At a [barrier](crate::Barrier::wait), the party's place is lost.
+    /// At a [latch](crate::Latch::wait), the latch has vanished without opening.
     Lost,
     /// The server sent a reply that this version does not understand. If an acquisition, a renewal or a release cannot
     /// decode its reply, the client also replaces the connection.

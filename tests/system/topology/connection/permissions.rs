@@ -62,6 +62,8 @@ async fn run_every_operation(url: &str, prefix: &str, admin: &mut Admin) -> Resu
     let counter = format!("{{{}}}:fence", ahead.name());
     assert_eq!(admin.call(&["SET", &counter, "9000000000000000"]).await.error(), None);
     assert_eq!(ahead.acquire().await?.release().await?, Outcome::Released);
+    let permit = one.semaphore(&format!("{name}-permits"), 1)?.acquire().await?;
+    assert_eq!(permit.release().await?, Outcome::Released);
     // Foreign values under a lock's name.
     for command in [&["SET", "x"][..], &["HSET", "x", "f"]] {
         let foreign = one.lock(&format!("{name}-{}", command[0]))?;
@@ -152,7 +154,8 @@ async fn each_missing_permission_is_optional_or_named_in_the_error() {
     let tracking = ["+client|tracking", "+client|caching"];
     let large_values = ["+strlen", "+getrange", "+hstrlen", "+memory|usage", "+unlink"];
     let optional =
-        [&optional[..], &tracking, &large_values, &["+subscribe", "+ping", "&<prefix>push:*"]].concat();
+        [&optional[..], &tracking, &large_values, &["+persist", "+subscribe", "+ping", "&<prefix>push:*"]]
+            .concat();
     // A standalone server without acknowledgement uses none of these.
     let unused = ["+cluster|slots", "+asking", "+wait"];
     let shard_channels = ["+ssubscribe", "+sunsubscribe", "+spublish", "+pubsub|shardnumsub"];
@@ -245,4 +248,18 @@ async fn keys_and_channels_stay_within_their_prefix() {
     for waiter in waiters {
         waiter.abort();
     }
+}
+
+#[tokio::test]
+async fn foreign_fields_outlast_the_lease_without_persist() {
+    let server = Server::dedicated().await;
+    let mut admin = server.admin().await;
+    let url = create_user(&server, &mut admin, "user", &format!("{ACL_RULE} -persist")).await;
+    let client = Client::builder(&url).prefix(server.prefix()).connect().await.unwrap();
+    let lock = client.lock("a").unwrap();
+    let guard = lock.acquire().await.unwrap();
+    admin.call(&["HSET", lock.name(), "price", "3"]).await;
+    assert_eq!(guard.release().await.unwrap_err().kind(), ErrorKind::Foreign);
+    assert!(admin.call(&["PTTL", lock.name()]).await.int() > 99 * 365 * 86_400_000);
+    assert_eq!(lock.no_wait().acquire().await.unwrap_err().kind(), ErrorKind::Foreign);
 }

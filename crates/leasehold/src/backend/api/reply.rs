@@ -45,6 +45,8 @@ pub(crate) enum AcquireReply {
         requeued: bool,
         /// The subscribers to this client's channel on that server, if the script could count them.
         subscribers: Option<u64>,
+        /// When the time limit of a latch ends.
+        opens_at: Option<ServerTime>,
         contention: Busy,
     },
     /// The lock is held, and the request does not wait.
@@ -52,7 +54,7 @@ pub(crate) enum AcquireReply {
     /// The lock is held, and the queue has reached `max_waiters`. The owner did not join it.
     QueueFull(Busy),
     /// The owner has a tombstone, so it can never hold the lock. At a barrier, the server no longer knows whether the
-    /// owner has passed.
+    /// owner has passed. At a latch, the latch has vanished without opening.
     OwnerEnded,
 }
 
@@ -118,6 +120,8 @@ pub(crate) enum ReleaseReply {
         broken_key: Option<String>,
         /// How long the lock stays blocked.
         min_hold_remaining: Duration,
+        /// Another program has added fields to the lock's key. They were kept, so the lock cannot be acquired.
+        has_foreign_fields: bool,
     },
     /// The target did not hold the lock.
     NotHeld {
@@ -131,7 +135,12 @@ pub(crate) enum ReleaseReply {
 
 impl ReleaseReply {
     /// A release with nothing else to report.
-    pub(crate) const RELEASED: Self = Self::Released { broken_key: None, min_hold_remaining: Duration::ZERO };
+    pub(crate) const RELEASED: Self =
+        Self::Released { broken_key: None, min_hold_remaining: Duration::ZERO, has_foreign_fields: false };
+
+    pub(crate) fn has_foreign_fields(&self) -> bool {
+        matches!(self, Self::Released { has_foreign_fields: true, .. })
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

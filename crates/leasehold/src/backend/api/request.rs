@@ -76,7 +76,7 @@ pub(crate) struct Acquire<'a> {
     pub(crate) is_unsubscribed: bool,
 }
 
-/// Since when a waiter at a latch or barrier may have missed its release.
+/// What a waiter at a latch or barrier knows from its earlier requests, in case it has missed its release.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum LastContact {
     /// No earlier request can have queued the waiter.
@@ -86,6 +86,8 @@ pub(crate) enum LastContact {
     QueuedAt(u64),
     /// A request that may have queued the waiter was sent this long ago, and no reply has reported a ticket.
     Unanswered(Duration),
+    /// The waiter has queued at a latch whose time limit ends at this server time, in microseconds.
+    OpensAt(u64),
 }
 
 /// What an acquisition does if the lock is held.

@@ -27,6 +27,7 @@ impl Memory {
     pub(crate) fn expire(&self, name: &str) -> bool {
         self.with_name(name, |entry, shared, keys| {
             let existed = entry.has_record();
+            entry.open_latch(shared.now);
             for Hold { owner, .. } in entry.take_record(shared.now) {
                 shared.push(owner.client, Push::Expired(owner));
             }

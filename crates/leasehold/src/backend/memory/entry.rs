@@ -11,6 +11,9 @@ use crate::backend::api::{BackendError, Found, Ownership, Result, Share, Ticket}
 use crate::base::{Kind, Moment, OwnerId, ServerTime};
 use crate::types::{Busy, ClientHolder, Holder, Remaining, SeenHold};
 
+/// How long a server remembers that a latch has opened.
+const OPENING_TTL: Duration = Duration::from_secs(120);
+
 pub(super) struct Hold {
     pub(super) owner: OwnerId,
     pub(super) share: u64,
@@ -61,7 +64,7 @@ pub(super) struct Waiter {
 /// A closed latch.
 pub(super) struct Latch {
     pub(super) count: u64,
-    /// Waiters with a lower ticket waited for an earlier latch, which has opened.
+    /// Waiters with a lower ticket waited for an earlier latch.
     pub(super) closed_at: Ticket,
     pub(super) end: Moment,
 }
@@ -81,6 +84,8 @@ pub(super) struct Entry {
     /// A hold that was released before its minimum time, and blocks the lock until its end.
     pub(super) resting: Option<Hold>,
     pub(super) latch: Option<Latch>,
+    /// The highest ticket whose latch has opened, and until when that is remembered.
+    opened: Option<(Ticket, Moment)>,
     /// Sorted by ticket.
     pub(super) queue: Vec<(Ticket, Waiter)>,
     /// A semaphore's size after `resize`.
@@ -100,6 +105,7 @@ impl Entry {
             holds: Vec::new(),
             resting: None,
             latch: None,
+            opened: None,
             queue: Vec::new(),
             size: None,
             requested_size: 0,
@@ -116,7 +122,10 @@ impl Entry {
         }
         self.numbers.expire(now);
         self.resting.take_if(|hold| hold.end <= now);
-        self.latch.take_if(|latch| latch.end <= now);
+        self.opened.take_if(|(_, end)| *end <= now);
+        if self.latch.as_ref().is_some_and(|latch| latch.end <= now) {
+            self.open_latch(now);
+        }
         self.watchers.retain(|(_, end)| *end > now);
     }
 
@@ -147,6 +156,7 @@ impl Entry {
     pub(super) fn is_disposable(&self, floor: u64) -> bool {
         !self.is_in_use()
             && self.watchers.is_empty()
+            && self.opened.is_none()
             && self.size.is_none()
             && self.numbers.is_unused()
             && !self.counter.is_plain
@@ -199,9 +209,28 @@ impl Entry {
         if self.kind == Kind::Lock { Share::LOCK.count } else { share.count }
     }
 
-    /// Returns whether the latch has opened since `ticket` was issued, and was then closed again.
-    pub(super) fn has_opened_for(&self, ticket: Ticket) -> bool {
-        self.latch.as_ref().is_some_and(|latch| ticket < latch.closed_at)
+    /// Opens the latch, if there is one, for the waiters in the queue.
+    pub(super) fn open_latch(&mut self, now: Moment) {
+        if self.latch.take().is_some()
+            && let Some(&(last, _)) = self.queue.last()
+        {
+            self.mark_opened(last, now);
+        }
+    }
+
+    /// Lets the waiters of a latch pass, up to `ticket`.
+    pub(super) fn mark_opened(&mut self, ticket: Ticket, now: Moment) {
+        let highest = self.opened.map_or(ticket, |(earlier, _)| earlier.max(ticket));
+        self.opened = Some((highest, now + OPENING_TTL));
+    }
+
+    fn has_opened_for(&self, ticket: Ticket) -> bool {
+        self.opened.is_some_and(|(highest, _)| ticket <= highest)
+    }
+
+    /// Returns whether the latch at which `ticket` was issued is gone, and is not known to have opened.
+    pub(super) fn has_vanished_for(&self, ticket: Ticket) -> bool {
+        self.latch.as_ref().is_none_or(|latch| ticket < latch.closed_at) && !self.has_opened_for(ticket)
     }
 
     pub(super) fn position(&self, owner: OwnerId) -> Option<usize> {
@@ -228,7 +257,11 @@ impl Entry {
             if !waiter.link.is_connected() || count > capacity {
                 continue;
             }
-            if used + self.room_for(waiter.share) > capacity && !self.has_opened_for(*ticket) {
+            let may_proceed = match self.kind {
+                Kind::Latch => self.has_opened_for(*ticket),
+                _ => used + self.room_for(waiter.share) <= capacity,
+            };
+            if !may_proceed {
                 blocked = true;
                 break;
             }

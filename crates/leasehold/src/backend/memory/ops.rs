@@ -11,10 +11,10 @@ use super::link::Link;
 use super::state::{Finished, Shared, State};
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, BackendError, BackendErrorKind, Change,
-    ChangeOp, ChangeReply, Claim, Mode, Observation, Ownership, Proclaim, Push, RaiseToken, Release,
-    ReleaseReply, Renew, RequestStop, Result, Share, Target,
+    ChangeOp, ChangeReply, Claim, LastContact, Mode, Observation, Ownership, Proclaim, Push, RaiseToken,
+    Release, ReleaseReply, Renew, RequestStop, Result, Share, Target,
 };
-use crate::base::{Keys, Kind, Moment};
+use crate::base::{Keys, Kind, Moment, ServerTime};
 use crate::types::{Seen, SeenForeign, SeenShares};
 
 /// How far a store's token may be ahead of the counter and the clock: ten years in microseconds.
@@ -47,6 +47,11 @@ pub(super) fn acquire(
         let lease = (hold.token, hold.end.since(shared.now));
         let unclaimed = hold.unclaimed;
         return held(entry, lease, unclaimed);
+    }
+    if keys.kind() == Kind::Latch
+        && let Some(reply) = check_latch(entry, shared.now, request)
+    {
+        return Ok(reply);
     }
     let since = entry.position(owner).map_or(shared.now, |position| entry.queue[position].1.since);
     let holder_info = request.holder_info.to_owned();
@@ -86,13 +91,29 @@ pub(super) fn acquire(
         return held(entry, grant, true);
     }
     let position = entry.queue.partition_point(|(other, _)| *other < ticket) as u64;
+    let limit = entry.latch.as_ref().map(|latch| latch.end).filter(|end| *end != Moment::NEVER);
     Ok(AcquireReply::Queued {
         ticket,
         position,
         requeued,
         subscribers: Some(1),
+        opens_at: limit.map(|end| ServerTime(end.as_micros())),
         contention: busy(entry, shared),
     })
+}
+
+/// Returns the reply for a new caller at an open latch, and for a waiter whose latch has vanished.
+fn check_latch(entry: &mut Entry, now: Moment, request: &Acquire<'_>) -> Option<AcquireReply> {
+    let Mode::Wait(Some(ticket)) = request.mode else {
+        let passed =
+            AcquireReply::Held { token: 0, remaining: request.lease, unclaimed: false, number: None };
+        return (entry.latch.is_none() && entry.position(request.owner).is_none()).then_some(passed);
+    };
+    let has_expired = matches!(request.last_contact, LastContact::OpensAt(end) if end <= now.as_micros());
+    if has_expired && entry.has_vanished_for(ticket) {
+        entry.mark_opened(ticket, now);
+    }
+    entry.has_vanished_for(ticket).then_some(AcquireReply::OwnerEnded)
 }
 
 pub(super) fn acquire_all(state: &mut State, link: &Arc<Link>, request: &AcquireAll<'_>) -> AcquireAllReply {
@@ -202,7 +223,7 @@ pub(super) fn release(entry: &mut Entry, shared: &mut Shared, request: &Release<
         entry.resting = Some(hold);
         shared.push_to_waiters(entry, &Push::RecheckAfter { lock, remaining });
     }
-    Ok(ReleaseReply::Released { broken_key: None, min_hold_remaining: remaining })
+    Ok(ReleaseReply::Released { broken_key: None, min_hold_remaining: remaining, has_foreign_fields: false })
 }
 
 pub(super) fn raise_token(
@@ -275,7 +296,9 @@ pub(super) fn change(entry: &mut Entry, shared: &mut Shared, request: &Change<'_
             }
         }
     }
-    entry.latch.take_if(|latch| latch.count == 0);
+    if entry.latch.as_ref().is_some_and(|latch| latch.count == 0) {
+        entry.open_latch(shared.now);
+    }
     shared.hand_over(entry, request.keys, None);
     Ok(ChangeReply::Applied(entry.latch.as_ref().map_or(0, |latch| latch.count)))
 }

@@ -60,6 +60,8 @@ pub(super) async fn release(
         // The leader's reply goes first, because only it describes the queue.
         group.insert(if server == leader { 0 } else { group.len() }, body);
     }
+    // Only one of the servers may have an application's data.
+    released.sort_by_key(|body| !body.has_foreign_fields());
     let body = match (released.first(), not_held.first()) {
         (Some(body), _) if released.len() >= needed => body.clone(),
         (None, Some(body)) if not_held.len() >= needed => body.clone(),

@@ -12,7 +12,10 @@ use crate::engine::events::{loss, waitlist, work};
 use crate::engine::state::{
     HoldEnding, IfAbandoned, Record, ReleaseJob, ReleaseKind, Unserved, UnservedCall, Weight,
 };
-use crate::types::{Error, Phase};
+use crate::types::{Error, ErrorKind, Phase};
+
+const FOREIGN_FIELDS: &str = "other data was written to the lock's key. The hold has ended and the data was kept, so the \
+                              lock cannot be acquired again; use another name or a prefix";
 
 /// Releases a hold whose last guard is gone. If the release fails or the future is dropped, the cleanup task takes
 /// over.
@@ -33,15 +36,20 @@ pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcom
     // Set before the first await, because the future may be dropped after the request has left.
     guard.progress = Progress::Sent;
     let job = &ReleaseJob::for_hold(record, HoldEnding::Reported);
-    let request = |attempt| async move { Ok(outcome(&send_release(context, job).await?, attempt > 0)) };
-    let outcome = match retry(context, &record.keys, request).await {
-        Ok(outcome) => outcome,
+    let request = |attempt| async move { Ok((send_release(context, job).await?, attempt > 0)) };
+    let (reply, is_retry) = match retry(context, &record.keys, request).await {
+        Ok(answer) => answer,
         // An attempt may have released the lock. Dropping `guard` makes the cleanup task keep trying.
         Err(error) if error.is_temporary() => return Ok(Outcome::Unknown),
         Err(error) => return Err(context.annotate(error.into(), &record.keys, Phase::Release, started)),
     };
     guard.progress = Progress::Answered;
     drop(guard);
+    if reply.has_foreign_fields() {
+        let error = Error::new(ErrorKind::Foreign, FOREIGN_FIELDS);
+        return Err(context.annotate(error.with_may_have_run(true), &record.keys, Phase::Release, started));
+    }
+    let outcome = outcome(&reply, is_retry);
     if let Outcome::Lost(reason) = outcome {
         report_late_loss(&record.class, &record.keys, record.owner, reason);
     }
@@ -121,6 +129,11 @@ fn apply_reply(
         });
     }
     match &reply.body {
+        // This client's waiters get no message, and must find the foreign value too.
+        ReleaseReply::Released { has_foreign_fields: true, .. } => {
+            warn!(lock = keys.name(), %owner, "{FOREIGN_FIELDS}");
+            waitlist::recheck_after_release(context, keys, Duration::ZERO);
+        }
         // A side key of the wrong type, or a channel that the ACL denies, has prevented the hand-over.
         ReleaseReply::Released { broken_key: Some(broken), .. } => {
             warn!(lock = keys.name(), %owner, broken, "the lock was released, but its waiters could not be notified");

@@ -454,7 +454,10 @@ impl Worker {
         let expires = shared.world.now() + LIFE;
         tolerate(latch.try_close(2).await)?.ok()?;
         let wait = async {
-            tolerate(latch.wait().await)?;
+            let result = latch.wait().await;
+            let is_lost = result.as_ref().is_err_and(|error| error.kind() == ErrorKind::Lost);
+            assert!(!is_lost || !shared.plan.keeps_every_write(), "{} was reported as lost", latch.name());
+            tolerate(result)?;
             let may_open = !shared.plan.keeps_every_write() || shared.world.now() >= expires;
             assert!(counted.load(Relaxed) >= 2 || may_open, "{} opened too early", latch.name());
             Some(())

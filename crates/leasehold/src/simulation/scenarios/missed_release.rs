@@ -97,3 +97,25 @@ fn latch_waiter_without_a_ticket_waits_for_the_current_latch() {
         join!(biased; wait, faults);
     });
 }
+
+/// The server has forgotten the latch and its waiters by then.
+#[test]
+fn latch_waiter_recognises_only_a_time_limit_after_a_long_outage() {
+    for (life, expected) in [(LONG / 2, Ok(())), (LONG * 2, Err(ErrorKind::Lost))] {
+        Scene::run(Layout::Standalone, async |scene| {
+            let cut_off = scene.peer("cut off", scene.deployment.builder().without_push()).await;
+            let other = scene.peer("other", scene.deployment.builder()).await;
+            let [waiting, latch] = [&cut_off, &other].map(|peer| peer.client().latch("ready").unwrap());
+            latch.clone().opens_after(life).unwrap().try_close(1).await.unwrap().unwrap();
+            let faults = async {
+                sleep(ms(1_000)).await;
+                scene.world.network().partitions.push((cut_off.process.host, None));
+                sleep(SHORT).await;
+                latch.count_down().await.unwrap();
+                sleep(LONG).await;
+                scene.world.network().partitions.clear();
+            };
+            assert_eq!(join!(biased; waiting.wait(), faults).0.map_err(|error| error.kind()), expected);
+        });
+    }
+}

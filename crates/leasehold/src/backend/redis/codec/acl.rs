@@ -20,6 +20,7 @@ use fred::types::config::ConnectionConfig;
 /// - `CLIENT ID` and `INFO`. The server is then treated as a proxy, so no call mixes hash tags. A quorum needs `INFO`.
 /// - `PUBSUB NUMSUB`. Each dead waiter then blocks the lock for one claim lease, and a grant made by this user
 ///   must be claimed before it is used.
+/// - `PERSIST`. Foreign fields that a release keeps then get an expiry of 100 years.
 /// - `CLUSTER SLOTS`, `ASKING` and [`SHARD_COMMANDS`] outside a cluster, and `WAIT` without acknowledgement.
 /// - The last row. The scripts use it to measure and delete a large foreign value without blocking the server,
 ///   and fall back to `GET`, `HGETALL` and `DEL`.
@@ -28,7 +29,7 @@ use fred::types::config::ConnectionConfig;
 /// its own replaced connections, so that delayed requests never run.
 const COMMANDS: &str = "+evalsha +eval +ping +subscribe +client|setname +client|id +info +select \
      +client|tracking +client|caching \
-     +time +exists +type +pttl +pexpire +del \
+     +time +exists +type +pttl +pexpire +persist +del \
      +incr +set +get \
      +hset +hget +hmget +hgetall +hexists +hlen +hdel \
      +zadd +zrem +zrange +zrank +zscore +zcard \

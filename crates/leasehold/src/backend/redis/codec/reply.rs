@@ -34,7 +34,7 @@ const HAND_OVER_INCOMPLETE: i64 = -1;
 /// free        HEADER ticket
 /// held        HEADER token remaining unclaimed [number]
 /// busy | full HEADER remaining HOLDER
-/// queued      HEADER remaining HOLDER ticket rank missing subscribers
+/// queued      HEADER remaining HOLDER ticket rank missing subscribers [latch_ttl]
 /// ```
 pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<AcquireReply>> {
     if !value.is_array() {
@@ -68,6 +68,10 @@ pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<Acqui
                     position: fields.number()?,
                     requeued: fields.flag()?,
                     subscribers: u64::try_from(fields.number::<i64>()?).ok(),
+                    opens_at: match request.keys.kind() {
+                        Kind::Latch if fields.len() > 0 => end_of_ttl(at, fields.number()?),
+                        _ => None,
+                    },
                     contention,
                 },
             }
@@ -75,6 +79,12 @@ pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<Acqui
         _ => return Err(unknown(&tag)),
     };
     Ok(Reply { at, grants, more_to_grant, blocker: None, body })
+}
+
+/// Returns when a key expires whose `PTTL` was `ttl` at the time `at`.
+fn end_of_ttl(at: ServerTime, ttl: i64) -> Option<ServerTime> {
+    let millis = u64::try_from(ttl).ok()?;
+    Some(ServerTime(at.0.saturating_add(millis.saturating_mul(1_000))))
 }
 
 /// Returns the reply for a lock that was acquired on the fast path, where the token is the server's time.
@@ -247,11 +257,11 @@ pub(crate) fn check_shares(value: Value, count: usize) -> Result<Vec<ShareState>
 /// "released" | "<now>"
 ///
 /// Exclusive lock:
-/// released HEADER broken              next_owner next_metadata next_ttl delay
+/// released HEADER broken              next_owner next_metadata next_ttl delay [foreign]
 /// not      HEADER found queued before next_owner next_metadata next_ttl [remaining HOLDER place]
 ///
 /// Shared kinds:
-/// released HEADER broken
+/// released HEADER broken [foreign]
 /// not      HEADER found queued before [remaining HOLDER place smaller]
 /// ```
 pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>> {
@@ -265,7 +275,11 @@ pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>> 
     let mut body = match &*tag {
         "released" => {
             let broken_key = Some(fields.string()?.to_string()).filter(|key| !key.is_empty());
-            ReleaseReply::Released { broken_key, min_hold_remaining: Duration::ZERO }
+            ReleaseReply::Released {
+                broken_key,
+                min_hold_remaining: Duration::ZERO,
+                has_foreign_fields: false,
+            }
         }
         "not" => ReleaseReply::NotHeld {
             found: fields.found()?,
@@ -286,6 +300,9 @@ pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>> 
         if let ReleaseReply::Released { min_hold_remaining, .. } = &mut body {
             *min_hold_remaining = fields.duration()?;
         }
+    }
+    if let ReleaseReply::Released { has_foreign_fields, .. } = &mut body {
+        *has_foreign_fields = fields.len() > 0 && fields.flag()?;
     }
     let mut blocker = None;
     if matches!(body, ReleaseReply::NotHeld { .. }) && fields.len() > 0 {

@@ -118,7 +118,7 @@ impl Encoder {
     ///
     /// ```text
     /// exclusive  owner lease fence_ttl who options [free]
-    /// shared     owner lease fence_ttl who options kind share capacity [queued <time> | unanswered <age>]
+    /// shared     owner lease fence_ttl who options kind share capacity [queued <time> | unanswered <age> | opens <time>]
     /// options    "<claim time> <try | wait> <ticket> <check_max> <max_waiters> <client> <c | p> <channel>"
     /// ```
     ///
@@ -148,6 +148,7 @@ impl Encoder {
                     LastContact::None => args,
                     LastContact::QueuedAt(time) => args.arg("queued").arg(time),
                     LastContact::Unanswered(age) => args.arg("unanswered").arg(age),
+                    LastContact::OpensAt(time) => args.arg("opens").arg(time),
                 }
             }
         }

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 use leasehold_fencing::lua::{ISSUE, RAISE};
 
-const LIBRARY: [&str; 28] = [
+const LIBRARY: [&str; 29] = [
     include_str!("lib/base.lua"),
     include_str!("lib/bounded.lua"),
     include_str!("lib/fingerprint.lua"),
@@ -25,6 +25,7 @@ const LIBRARY: [&str; 28] = [
     include_str!("lib/job_pause.lua"),
     include_str!("lib/job_schedule.lua"),
     include_str!("lib/job_start.lua"),
+    include_str!("lib/latch.lua"),
     include_str!("lib/liveness.lua"),
     include_str!("lib/lock_acquire.lua"),
     include_str!("lib/lock_release.lua"),

@@ -97,7 +97,8 @@ async fn waiters_keep_their_queue_position() {
     assert!(first < second);
     for mode in [Mode::Wait(None), Mode::Wait(Some(first))] {
         let reply = b.acquire(&keys, one, mode).await.unwrap();
-        let AcquireReply::Queued { ticket, position, requeued, subscribers, contention: seen } = reply.body
+        let AcquireReply::Queued { ticket, position, requeued, subscribers, contention: seen, .. } =
+            reply.body
         else {
             panic!()
         };

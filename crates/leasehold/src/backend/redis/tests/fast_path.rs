@@ -168,7 +168,11 @@ async fn release_paths_leave_equivalent_state() {
             let reply = local.server.release(request, TIMEOUT).await.unwrap();
             assert!(matches!(
                 reply.body,
-                ReleaseReply::Released { broken_key: None, min_hold_remaining: Duration::ZERO }
+                ReleaseReply::Released {
+                    broken_key: None,
+                    min_hold_remaining: Duration::ZERO,
+                    has_foreign_fields: false
+                }
             ));
             let calls = hmget_calls(&mut admin).await - before;
             (read_state(&mut admin, &keys).await, single_grant(reply).map(|grant| grant.owner), calls)

@@ -6,6 +6,7 @@ mod adopt;
 mod batch;
 mod connections;
 mod fast_path;
+mod foreign_fields;
 mod hand_over;
 mod invalid_counter;
 #[cfg(all(feature = "memory", feature = "schedule"))]

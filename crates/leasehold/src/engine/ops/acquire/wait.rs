@@ -373,6 +373,10 @@ pub(super) async fn recover(
             let error = Error::lost_with(LostReason::Unreachable, message).with_may_have_run(true);
             Err(acquisition.annotate(error))
         }
+        Failure::Tombstoned if acquisition.spec.keys.kind() == Kind::Latch => {
+            let message = "the latch is gone from the server, which has no record that it opened";
+            Err(acquisition.annotate(Error::lost_with(LostReason::Gone, message)))
+        }
         Failure::Tombstoned => acquisition.restart(),
     }
 }

@@ -33,8 +33,9 @@ pub(crate) struct PendingAcquire {
     /// When the current request was first sent, which is the earliest time at which its lease can have begun. Kept
     /// across retries while its outcome is unknown.
     first_sent: Option<Moment>,
-    /// The latest server time at which a party is known to have been queued, or zero. Used by `last_contact`.
-    pub(super) queued_at: u64,
+    /// A server time for `last_contact`, or zero. At a barrier, it is the latest time at which the party is known to have
+    /// been queued. At a latch, it is the end of the time limit.
+    pub(super) server_time: u64,
     /// When the first request with an unknown outcome was sent, or `Moment::NEVER`. Used by `last_contact`.
     unanswered_since: Moment,
     /// The token of the latest grant, used to ignore duplicate messages.
@@ -159,6 +160,7 @@ pub(crate) enum Failure {
     Request(BackendError),
     /// The server has a tombstone for this owner, so it can never acquire the lock. At a barrier, this means instead
     /// that the server no longer knows whether the owner has passed, because it remembers a pass for only a minute.
+    /// At a latch, it means that the latch has vanished without opening.
     Tombstoned,
     /// The key holds another program's value that is not a lock or never expires, so waiting would not help. Contains
     /// the error message.
@@ -210,7 +212,7 @@ impl PendingAcquire {
             in_flight: None,
             residue: ServerResidue::None,
             first_sent: None,
-            queued_at: 0,
+            server_time: 0,
             unanswered_since: Moment::NEVER,
             granted_token: None,
             waker: None,
@@ -435,18 +437,19 @@ impl PendingAcquire {
         }
     }
 
-    /// Returns since when this owner may have missed the message that lets it pass a barrier. The next request carries
-    /// the result. From it, the server decides whether a party may have passed too long ago to be remembered.
+    /// Returns what the next request tells the server, in case this owner has missed the message that lets it pass. From
+    /// it, the server decides whether a party may have passed too long ago to be remembered, and whether a missing latch
+    /// has reached its time limit.
     pub(super) fn last_contact(&self, now: Moment) -> LastContact {
-        // A request whose reply was lost may have queued the owner, so its age stands in for the time of arrival.
-        // `unanswered_since` is `NEVER` if no reply was lost.
-        let is_party = self.spec.keys.kind() == Kind::Barrier;
-        if self.queued_at > 0 {
-            LastContact::QueuedAt(self.queued_at)
-        } else if is_party && self.ticket.is_none() && self.unanswered_since <= now {
-            LastContact::Unanswered(now.since(self.unanswered_since))
-        } else {
-            LastContact::None
+        match self.spec.keys.kind() {
+            Kind::Latch if self.server_time > 0 => LastContact::OpensAt(self.server_time),
+            Kind::Barrier if self.server_time > 0 => LastContact::QueuedAt(self.server_time),
+            // A request whose reply was lost may have queued the party, so its age stands in for the time of arrival.
+            // `unanswered_since` is `NEVER` if no reply was lost.
+            Kind::Barrier if self.ticket.is_none() && self.unanswered_since <= now => {
+                LastContact::Unanswered(now.since(self.unanswered_since))
+            }
+            _ => LastContact::None,
         }
     }
 

@@ -33,7 +33,7 @@ pub(crate) struct Request {
     /// The server had reported the owner as queued before this request was sent. Only then can the reply show that the
     /// server has lost the queue.
     pub(super) was_queued: bool,
-    /// Since when a waiter at a latch or barrier may have missed the message that lets it pass.
+    /// What a waiter at a latch or barrier knows, in case it has missed the message that lets it pass.
     pub(super) last_contact: LastContact,
     /// The client has not subscribed to its channel for push messages yet. The waiter therefore joins the queue as one
     /// that polls, because a hand-over skips a waiter that neither polls nor can be notified.
@@ -93,9 +93,9 @@ pub(super) fn shows_lost_queue(reply: &AcquireReply, kind: Kind) -> bool {
         AcquireReply::Queued { requeued: true, .. }
         | AcquireReply::Free { .. }
         | AcquireReply::Held { unclaimed: false, .. } => true,
-        // At a barrier, this reply means that the server no longer knows whether the owner has passed. Elsewhere it
-        // only reports the owner's tombstone.
-        AcquireReply::OwnerEnded => kind == Kind::Barrier,
+        // At a barrier, this reply means that the server no longer knows whether the owner has passed. At a latch,
+        // the latch has vanished. Elsewhere it only reports the owner's tombstone.
+        AcquireReply::OwnerEnded => matches!(kind, Kind::Barrier | Kind::Latch),
         _ => false,
     }
 }
@@ -107,11 +107,17 @@ pub(crate) fn foreign_data_error(contention: &Busy) -> Option<&'static str> {
         (Some(Holder::Foreign { kind }), _) if kind != "hash" && kind != "string" => {
             Some("the key holds a value that is not a lock; use another name or a prefix")
         }
-        (Some(Holder::Foreign { .. }), Remaining::NoExpiry) => {
+        (Some(Holder::Foreign { .. }), remaining) if never_expires(remaining) => {
             Some("the key holds another program's value with no expiry; use another name or a prefix")
         }
         _ => None,
     }
+}
+
+/// A release that may not use `PERSIST` gives the foreign fields that it keeps an expiry of 100 years instead.
+fn never_expires(remaining: Remaining) -> bool {
+    const FIFTY_YEARS: Duration = Duration::from_secs(50 * 365 * 86_400);
+    remaining == Remaining::NoExpiry || matches!(remaining, Remaining::For(left) if left > FIFTY_YEARS)
 }
 
 #[cfg(test)]

@@ -209,11 +209,14 @@ impl Waitlist {
             // Push messages use another connection. The message that lets this ticket pass can therefore arrive before
             // the reply that assigns the ticket, and it is not sent again.
             AcquireReply::Queued { ticket, .. } if has_passed(ticket) => Ok(Win::Passed),
-            AcquireReply::Queued { ticket, position: waiters_ahead, ref contention, .. } => {
+            AcquireReply::Queued { ticket, position: waiters_ahead, ref contention, opens_at, .. } => {
                 let place = waiters_ahead + 1;
                 // A grant or a withdrawal may have overtaken this reply. The owner then no longer counts as queued.
                 pending.set_queued(pending.is_waiting());
                 pending.joined.get_or_insert_with(|| Joined::new(place, self.locks.count(&spec.keys)));
+                if spec.keys.kind() == Kind::Latch {
+                    pending.server_time = opens_at.map_or(0, |time| time.0);
+                }
                 if pending.wants_busy {
                     pending.note_busy(owner, Busy { place: Some(place), ..contention.clone() }, sent);
                 }
@@ -278,7 +281,7 @@ impl Waitlist {
         // a ticket is not known to have joined the queue.
         let lock = self.locks.get(keys).filter(|lock| lock.waiting().next() == Some(owner));
         for owner in lock.into_iter().flat_map(AwaitedLock::with_ticket).chain([owner]) {
-            self.owners.entry(owner).and_modify(|pending| pending.queued_at = time);
+            self.owners.entry(owner).and_modify(|pending| pending.server_time = time);
         }
     }
 }

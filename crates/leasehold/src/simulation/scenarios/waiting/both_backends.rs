@@ -45,6 +45,27 @@ impl Fleet {
         }
     }
 
+    fn delete(&self, name: &str) {
+        match &self.store {
+            Some(store) => assert!(store.delete(name)),
+            None => self.world.network().admin(0, &["DEL", name]),
+        }
+    }
+
+    fn lose_data(&self) {
+        match &self.store {
+            Some(store) => store.clear(),
+            None => self.world.network().admin(0, &["FLUSHALL"]),
+        }
+    }
+
+    fn reconnect(&self, client: usize) {
+        match &self.store {
+            Some(store) => assert!(store.reconnect(&self.clients[client])),
+            None => self.world.network().partitions.clear(),
+        }
+    }
+
     fn rw(&self, client: usize, share: Share) -> Lock {
         shared(&self.locks[client], share)
     }
@@ -302,4 +323,58 @@ fn latch_opens_when_it_expires() {
         latch.try_close(1).await.unwrap().unwrap();
         takes(SECOND, latch.wait()).await.unwrap();
     });
+}
+
+/// No later use of the name lets the waiters pass.
+#[test]
+fn latch_waiters_fail_if_the_latch_vanishes() {
+    for loses_queue in [false, true] {
+        for next in ["nothing", "count down", "wait", "close"] {
+            on_both(async |_, fleet| {
+                let [latch, waiting, _] = fleet.clients.each_ref().map(|client| client.latch("a").unwrap());
+                latch.clone().opens_after(LEASE * 10).unwrap().try_close(3).await.unwrap().unwrap();
+                let vanish = async {
+                    sleep(SECOND).await;
+                    if loses_queue {
+                        fleet.lose_data()
+                    } else {
+                        fleet.delete("a")
+                    }
+                    match next {
+                        "count down" => assert_eq!(latch.count_down().await.unwrap(), 0),
+                        "wait" => latch.wait().await.unwrap(),
+                        "close" => latch.try_close(3).await.unwrap().unwrap(),
+                        _ => {}
+                    }
+                };
+                let waiters = timeout(LEASE + SECOND * 5, join_all((0..3).map(|_| waiting.wait())));
+                for result in join!(biased; waiters, vanish).0.unwrap() {
+                    let kind = result.map_err(|error| error.kind());
+                    assert_eq!(kind, Err(ErrorKind::Lost), "{next}, loses the queue: {loses_queue}");
+                }
+            });
+        }
+    }
+}
+
+#[test]
+fn latch_waiter_passes_if_the_latch_opened_during_an_outage() {
+    let outage = SECOND * 70;
+    for counts_down in [true, false] {
+        on_both(async |_, fleet| {
+            let [latch, waiting, _] = fleet.clients.each_ref().map(|client| client.latch("a").unwrap());
+            latch.clone().opens_after(LEASE).unwrap().try_close(1).await.unwrap().unwrap();
+            let open = async {
+                sleep(SECOND).await;
+                fleet.cut_off(1);
+                if counts_down {
+                    assert_eq!(latch.count_down().await.unwrap(), 0);
+                }
+                sleep(outage).await;
+                latch.try_close(1).await.unwrap().unwrap();
+                fleet.reconnect(1);
+            };
+            join!(biased; timeout(outage + LEASE, waiting.wait()), open).0.unwrap().unwrap();
+        });
+    }
 }

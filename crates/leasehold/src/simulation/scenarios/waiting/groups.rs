@@ -43,20 +43,14 @@ async fn assert_opens(rig: &Rig, limit: Duration, open: impl Future<Output = ()>
 
 /// The client sends one recheck for all its waiters, and the reply names only one of them.
 #[test]
-fn latch_waiters_recover_together_from_a_lost_message_or_queue() {
+fn latch_waiters_recover_together_from_a_lost_message() {
     // A reset between the two scripts that release the waiters leaves some queued, which hides the lost message until
     // a second recheck.
-    for (loses_queue, reset_after, limit) in
-        [(true, PROMPT, SHORT), (false, PROMPT, SHORT), (false, Duration::ZERO, CLAIM_TIME + SHORT)]
-    {
+    for (reset_after, limit) in [(PROMPT, SHORT), (Duration::ZERO, CLAIM_TIME + SHORT)] {
         Rig::run(async |rig| {
             lose_pushes(&rig);
             let open = async {
-                if loses_queue {
-                    rig.admin(&["FLUSHALL"]);
-                } else {
-                    rig.other().await.1.latch("a").unwrap().count_down().await.unwrap();
-                }
+                rig.other().await.1.latch("a").unwrap().count_down().await.unwrap();
                 sleep(reset_after).await;
                 rig.reset_push_connection();
             };

@@ -17,6 +17,12 @@ local function end_lock_hold(ctx, request, record, redisson_waits, in_cluster)
     delay = math.max(0, time_left(request.min_hold, parse_since(record.metadata) or 0, ctx.now))
   end
   if delay > 0 then
+    --@include has_foreign_fields
+    -- Foreign fields would expire at the end of the rest. They keep the lock from being acquired anyway.
+    delay = has_foreign_fields(name, request.owner) and 0 or delay
+  end
+  local kept_fields = false
+  if delay > 0 then
     -- The other fields keep the key alive, so the lock has no holder but cannot be acquired.
     redis.call('HDEL', name, request.owner)
     redis.call('HSET', name, 'resting', 'r' .. ctx.stamp)
@@ -24,7 +30,8 @@ local function end_lock_hold(ctx, request, record, redisson_waits, in_cluster)
   elseif request.target == 'foreign' then
     unlink(name)
   else
-    redis.call('DEL', name)
+    delete_lock_fields(name, request.owner)
+    kept_fields = keep_foreign_fields(name)
   end
   local has_queue, broken = record_release(ctx, request)
   local to_notify = 8
@@ -33,13 +40,16 @@ local function end_lock_hold(ctx, request, record, redisson_waits, in_cluster)
     -- They also need the message at the start of a rest, to read the new expiry.
     local woken = wake_redisson(redisson_channel(name), in_cluster) and redisson_waits
     woken = request.redisson and wake_fair_waiter(name, in_cluster) or woken
-    if woken and delay == 0 and broken == '' then
+    if woken and delay == 0 and broken == '' and not kept_fields then
       -- Redisson's release sends no grant, so every waiting client has to learn that it may be the holder.
       delay, to_notify = start_yield(ctx), 512
     end
   end
   local result = {}
-  if has_queue and delay > 0 then
+  if has_queue and kept_fields then
+    -- The waiters recheck at once, and find a foreign value.
+    broken = announce_rest(ctx, 0, 512) or broken
+  elseif has_queue and delay > 0 then
     broken = announce_rest(ctx, delay, to_notify) or broken
   elseif has_queue then
     result = hand_over(ctx, nil)
@@ -47,7 +57,7 @@ local function end_lock_hold(ctx, request, record, redisson_waits, in_cluster)
   end
   notify_evicted(ctx, request)
   local next_owner, metadata, remaining = next_holder(ctx, result)
-  return {'released', ctx.now, broken, next_owner, metadata, remaining, delay}
+  return {'released', ctx.now, broken, next_owner, metadata, remaining, delay, kept_fields and 1 or nil}
 end
 
 -- Removes the caller from the queue, and hands the lock over if it is free. Returns the reply.

@@ -26,11 +26,11 @@ end
 -- Removes an expired hold of a numbered permit, and updates `record`.
 local function expire_numbered_hold(ctx, record, owner, hold)
   record.used = record.used - 1
+  redis.call('HDEL', ctx.name, owner, '#' .. number_of(hold))
   if record.used > 0 then
-    redis.call('HDEL', ctx.name, owner, '#' .. number_of(hold))
     redis.call('HSET', ctx.name, 'used', 'u' .. format_int(record.used))
   else
-    redis.call('DEL', ctx.name)
+    record.is_foreign = delete_shared_record(ctx.name, ctx.kind)
     record.used, record.first = 0, nil
   end
   if hold.state == 'g' and redis.call('TYPE', ctx.waiters).ok == 'hash' then

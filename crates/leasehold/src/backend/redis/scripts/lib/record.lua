@@ -6,6 +6,7 @@
 --   mode     leasehold. Redisson's read-write lock would enter any hash that lacks this field.
 --   resting  r<us>, if the lock was released before its minimum hold time and stays taken until then
 --   leader   o<owner> <value>, if the holder is the leader of an election
+-- delete_lock_fields and has_foreign_fields must know every field that a held record can have.
 
 -- All arguments are strings. codec::fields::metadata_item reads the items.
 local function format_metadata(token_str, since, lease)
@@ -32,6 +33,40 @@ local function write_holder(name, owner, metadata, who, ttl)
   if ttl then
     redis.call('PEXPIRE', name, ttl)
   end
+end
+
+-- Deletes the fields of a record that `owner` holds. The key remains if another program has added fields to it.
+local function delete_lock_fields(name, owner)
+  redis.call('HDEL', name, owner, 'owner', 'f', 'mode', 'who', 'leader')
+end
+
+-- Returns whether another program has added fields to a record that `owner` holds.
+local function has_foreign_fields(name, owner)
+  local others = redis.call('HLEN', name)
+  for _, field in ipairs({owner, 'owner', 'f', 'mode', 'who', 'leader'}) do
+    others = others - redis.call('HEXISTS', name, field)
+  end
+  return others > 0
+end
+
+-- Runs after the fields of a record were deleted. Returns whether other fields remain, and keeps them from expiring
+-- with the lease. engine::state::waitlist::foreign_data_error recognises the expiry that replaces a denied PERSIST.
+local function keep_foreign_fields(name)
+  if redis.call('EXISTS', name) == 0 then
+    return false
+  end
+  --@include optional_call
+  if type(optional_call('PERSIST', name)) ~= 'number' then
+    local HUNDRED_YEARS = '3155760000000'
+    redis.call('PEXPIRE', name, HUNDRED_YEARS)
+  end
+  return true
+end
+
+-- Undoes enough of delete_lock_fields that lock/release.lua still finds the hold. A script whose reply cannot report
+-- foreign fields leaves the release to that script.
+local function defer_release(name, owner)
+  redis.call('HSET', name, owner, '1')
 end
 
 -- Returns the fields owner, f and who as a list, which is empty if the key cannot be a lock record.

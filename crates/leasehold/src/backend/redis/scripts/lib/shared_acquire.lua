@@ -47,12 +47,6 @@ local function may_be_forgotten(ctx, request, stored)
   return not stored.ticket and (was_queued_long_ago or (request.unanswered_for or 0) >= 50000)
 end
 
--- Returns whether the caller is older than the latch. It then waited for an earlier latch of the same name, which has
--- opened.
-local function is_older_than_latch(request, record)
-  return request.ticket and tonumber(request.ticket) < record.born
-end
-
 -- Returns the reply for a caller that already has `hold`.
 local function own_hold_reply(ctx, request, record, stored, hold, grants)
   require_writable(ctx.name)
@@ -96,8 +90,14 @@ local function unserved_reply(ctx, request, record, stored, outcome, holds, gran
   if request.waits then
     write_liveness(ctx, request, remaining)
     local rank, missing, subscribers = queue_status(ctx, request, stored)
-    return outcome.failure
-      or {'queued', ctx.now, more, grants, remaining, state, holder, metadata, who, ticket, rank, missing, subscribers}
+    local reply =
+      {'queued', ctx.now, more, grants, remaining, state, holder, metadata, who, ticket, rank, missing, subscribers}
+    if ctx.kind == 'l' and not has_latch_ended(record, tonumber(ticket)) then
+      --@include mark_joined
+      mark_joined(ctx, record, tonumber(ticket))
+      reply[#reply + 1] = redis.call('PTTL', ctx.name)
+    end
+    return outcome.failure or reply
   elseif not outcome.failure then
     require_writable(ctx.name)
   end
@@ -121,8 +121,13 @@ local function queue_for_share(ctx, request, record, stored, queued, has_share, 
     local more = 0
     return {'full', ctx.now, more, grants, describe_blocker(ctx, record, holds, request.check_max)}
   end
-  -- A new ticket is never older than the latch, even if the server's clock has been stepped back.
-  local ticket = enqueue(ctx, request, stored, will_serve, gone, record.born)
+  local min_ticket
+  if ctx.kind == 'l' then
+    --@include opened_ticket
+    -- A new ticket never belongs to an earlier latch, even if the server's clock has been stepped back.
+    min_ticket = math.max(record.born, opened_ticket(ctx, record) + 1)
+  end
+  local ticket = enqueue(ctx, request, stored, will_serve, gone, min_ticket)
 
   local outcome = new_outcome()
   -- A recheck always scans the queue, which also removes the waiters of clients that are gone.
@@ -144,12 +149,39 @@ local function queue_for_share(ctx, request, record, stored, queued, has_share, 
   return reply
 end
 
+-- Returns the reply for a caller at a latch.
+local function wait_at_latch(ctx, request, record, stored, grants)
+  local state = latch_state(ctx, request, record, stored)
+  if state == 'vanished' then
+    require_writable(ctx.name)
+    if request.ticket then
+      -- The caller stays queued until its release. A repeated request would otherwise conclude that it was served.
+      local more = 0
+      return {'void', ctx.now, more, grants}
+    end
+    -- The client has never learned of its ticket, so the caller counts as one that has just arrived.
+    remove_waiters(ctx, {request.owner})
+    stored.ticket, stored.entry = false, false
+    state = latch_state(ctx, request, record, stored)
+  end
+  local queued = redis.call('ZCARD', ctx.queue)
+  -- A waiter that finds the latch open goes through the queue, so that the script serves the other waiters too.
+  local serves_others = record.used == 0 and queued > 0 and (request.ticket or stored.ticket)
+  if state == 'closed' or serves_others then
+    return queue_for_share(ctx, request, record, stored, queued, state == 'opened', grants)
+  elseif stored.ticket or stored.entry then
+    remove_waiters(ctx, {request.owner})
+  end
+  return admit(ctx, request, record, grants)
+end
+
 -- Runs one request, and returns the reply.
 local function acquire_share(keys, args, now, stamp)
   local request = parse_acquire(args)
   local fence_ttl, kind, last_contact, contact_time = args[3], args[6], args[9], args[10]
   request.queued_at = last_contact == 'queued' and tonumber(contact_time)
   request.unanswered_for = last_contact == 'unanswered' and tonumber(contact_time)
+  request.opens_at = last_contact == 'opens' and tonumber(contact_time)
   local ctx = new_context(keys, kind, request.client, fence_ttl, now, stamp)
   local NO_MORE, NO_GRANTS = 0, ''
 
@@ -175,10 +207,9 @@ local function acquire_share(keys, args, now, stamp)
   if hold then
     --@include own_hold_reply
     return own_hold_reply(ctx, request, record, stored, hold, grants)
-  elseif ctx.kind == 'l' and is_older_than_latch(request, record) then
-    --@include remove_waiters
-    remove_waiters(ctx, {request.owner})
-    return admit(ctx, request, record, grants)
+  elseif ctx.kind == 'l' then
+    --@include wait_at_latch
+    return wait_at_latch(ctx, request, record, stored, grants)
   end
 
   local capacity = effective_capacity(ctx, record, request.capacity)

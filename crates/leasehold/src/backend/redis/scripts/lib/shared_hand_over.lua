@@ -43,11 +43,14 @@ local function offer_share(ctx, record, outcome, waiter)
     return true
   end
   local fits, failure = has_room(ctx, record, waiter.share, capacity)
+  if ctx.kind == 'l' then
+    --@include has_latch_opened
+    fits = has_latch_opened(ctx, record, ticket_of(ctx, waiter))
+  end
   if failure then
     outcome.failure, outcome.failed = failure, waiter
     return false
-  -- A waiter that is older than the latch waited for an earlier one, which has opened.
-  elseif not fits and not (ctx.kind == 'l' and ticket_of(ctx, waiter) < record.born) then
+  elseif not fits then
     outcome.blocked = true
     return false
   elseif #outcome.served == 64 then

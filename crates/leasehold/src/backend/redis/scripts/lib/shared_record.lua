@@ -11,7 +11,8 @@
 -- The state is h for a hold and g for an unclaimed grant. A latch has no owners and no `first`. The extras are further
 -- items of the metadata, each after a +: n<number> for a numbered permit, and q<reason> for a request to stop.
 --
--- A script keeps the record's totals in a table `record` = {used, first, born}, which these functions update.
+-- A script keeps the record's totals in a table `record` = {used, first, born}, which these functions update. They
+-- set `record.is_foreign` if they delete the record and foreign fields remain.
 
 -- Parses an owner's field, or returns nil. `expires` is a number, and the other values are strings. `change` is '' or
 -- '/<change number>'.
@@ -51,6 +52,30 @@ local function read_holds(name, now)
   return holds, expired
 end
 
+-- Deletes the remaining fields of a record of `kind` that has no holds. Returns whether the key has foreign fields,
+-- which are kept. This function and release_if_no_queue must know every field of a record.
+local function delete_shared_record(name, kind)
+  local fields = {'kind', 'mode', 'used', kind == 'l' and 'born' or 'first'}
+  if kind == 's' or kind == 'n' then
+    fields[#fields + 1] = 'size'
+  end
+  redis.call('HDEL', name, unpack(fields))
+  return keep_foreign_fields(name)
+end
+
+-- Deletes the fields of `holds`, which are a result of read_holds.
+local function delete_holds(name, kind, holds)
+  local fields = {}
+  for _, hold in ipairs(holds) do
+    fields[#fields + 1] = hold.owner
+    if kind == 'n' then
+      --@include number_of
+      fields[#fields + 1] = '#' .. number_of(hold)
+    end
+  end
+  call_in_chunks('HDEL', name, fields)
+end
+
 -- Removes the expired holds, recomputes `record` and returns the other holds. It must not be called for a latch, whose
 -- record it would delete.
 local function purge_expired(ctx, record)
@@ -61,21 +86,16 @@ local function purge_expired(ctx, record)
     record.used = record.used + hold.share
     record.first = math.min(record.first or hold.expires, hold.expires)
   end
-  local fields, unclaimed = {}, {}
+  local unclaimed = {}
   for _, hold in ipairs(expired) do
-    fields[#fields + 1] = hold.owner
-    if ctx.kind == 'n' then
-      --@include number_of
-      fields[#fields + 1] = '#' .. number_of(hold)
-    end
     if hold.state == 'g' then
       unclaimed[client_of(hold.owner)] = hold.owner
     end
   end
-  -- HDEL and DEL come first, because a full server accepts them and then accepts the other writes.
-  call_in_chunks('HDEL', ctx.name, fields)
+  -- HDEL comes first, because a full server accepts it and then accepts the other writes.
+  delete_holds(ctx.name, ctx.kind, expired)
   if #holds == 0 then
-    redis.call('DEL', ctx.name)
+    record.is_foreign = delete_shared_record(ctx.name, ctx.kind)
   elseif #expired > 0 then
     redis.call('HSET', ctx.name, 'used', 'u' .. format_int(record.used), 'first', 'e' .. format_int(record.first))
   elseif record.first ~= old_first then
@@ -175,9 +195,16 @@ local function is_seen_abandoned(name, now)
   return is_small_record(name) and is_abandoned(name, now)
 end
 
--- Deletes an abandoned record, so that another kind can use the name. Returns whether it did.
+-- Deletes an abandoned record, so that another kind can use the name. Returns whether the key is gone.
 local function delete_abandoned(name, now)
-  return is_abandoned(name, now) and redis.call('DEL', name) == 1
+  if not is_abandoned(name, now) then
+    return false
+  end
+  --@include read_holds delete_holds delete_shared_record
+  local kind = read_shared_kind(name)
+  local _, expired = read_holds(name, now)
+  delete_holds(name, kind, expired)
+  return not delete_shared_record(name, kind)
 end
 
 -- Returns the `kind` reply for an existing key that the caller's kind cannot use. `shared_kind` is the result of
@@ -202,7 +229,7 @@ local function load_record(ctx, trusted)
       --@include purge_expired
       purge_expired(ctx, record)
     end
-    return record, nil
+    return record, record.is_foreign and {'kind', ctx.now, 'hash'} or nil
   elseif redis.call('EXISTS', ctx.name) == 1 then
     --@include delete_abandoned wrong_kind_reply
     if not (kind and delete_abandoned(ctx.name, ctx.now)) then

@@ -12,7 +12,7 @@ local function remove_hold(ctx, record, owner, hold)
   end
   record.used = record.used - hold.share
   if record.used <= 0 then
-    redis.call('DEL', ctx.name)
+    record.is_foreign = delete_shared_record(ctx.name, ctx.kind)
     record.used, record.first = 0, nil
   else
     redis.call('HSET', ctx.name, 'used', 'u' .. format_int(record.used))
@@ -71,9 +71,9 @@ local function release_share(ctx, request)
     --@include remove_hold record_release notify_evicted
     remove_hold(ctx, record, owner, hold)
     must_serve, broken = record_release(ctx, request)
-    if not must_serve then
+    if not must_serve or record.is_foreign then
       notify_evicted(ctx, request)
-      return {'released', now, NO_MORE, NO_GRANTS, broken}
+      return {'released', now, NO_MORE, NO_GRANTS, broken, record.is_foreign and 1 or nil}
     end
   elseif request.target ~= 'seen' then
     --@include cancel_shared_wait is_exhausted
@@ -83,7 +83,7 @@ local function release_share(ctx, request)
     end
     -- The cancelled waiter may have blocked others, unless nothing is free.
     local is_nothing_free = cancelled.waiter and is_exhausted(ctx, record, cancelled.waiter.capacity)
-    must_serve = not (wrong_kind or is_nothing_free) and redis.call('EXISTS', ctx.queue) == 1
+    must_serve = not (wrong_kind or record.is_foreign or is_nothing_free) and redis.call('EXISTS', ctx.queue) == 1
   else
     --@include require_writable
     require_writable(name)

@@ -86,8 +86,13 @@ local function release_if_no_queue(keys, offset, owner, now)
   if not share or tonumber(expires) <= now then
     return false
   end
-  local used = redis.call('HGET', name, 'used') or ''
+  local totals = redis.call('HMGET', name, 'used', 'kind')
+  local used, kind = totals[1] or '', totals[2]
   if used == 'u' .. share then
+    -- The fields are kind, mode, used, first, the owner, and a semaphore's size. The general path keeps any others.
+    if redis.call('HLEN', name) ~= (kind == 'leasehold:s' and 6 or 5) then
+      return false
+    end
     redis.call('DEL', name)
   elseif not shrink_record(name, owner, share, used, now) then
     return false

@@ -22,7 +22,7 @@
 --   the client should recheck. During a yield to Redisson there is no holder, and remaining is the rest of the yield.
 -- First write
 --   INCR for a free lock and ZADD for a new waiter, which a full server rejects. Otherwise PEXPIRE, which it accepts.
---   The DEL of an abandoned shared record comes before these.
+--   The HDEL of an abandoned shared record comes before these.
 local name, fence, queue, waiters = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
 local owner, lease, fence_ttl, who = ARGV[1], ARGV[2], ARGV[3], ARGV[4] ~= '' and ARGV[4]
 local until_free = ARGV[6] ~= nil

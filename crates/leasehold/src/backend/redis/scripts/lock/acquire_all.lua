@@ -12,7 +12,7 @@
 --   HOLDER is the four results of describe_holder.
 -- First write
 --   INCR, which a full server rejects. For a repeated request or a busy lock PEXPIRE, which it accepts.
---   The DEL of an abandoned shared record comes before these.
+--   The HDEL of an abandoned shared record comes before these.
 local lease, fence_ttl, who = ARGV[1], ARGV[2], ARGV[3]
 -- The positions within the keys of one lock.
 local NAME, FENCE, QUEUE, WAITERS = 1, 2, 3, 4
@@ -22,11 +22,11 @@ local lock_count = #KEYS / KEYS_PER_LOCK
 --@include server_time read_tombstone
 local now, stamp = server_time()
 local reply, already_held = {'held', now}, 0
-for i = 1, lock_count do
-  local index = i - 1
+for number = 1, lock_count do
+  local index = number - 1
   local offset = index * KEYS_PER_LOCK
   local name, queue, waiters = KEYS[offset + NAME], KEYS[offset + QUEUE], KEYS[offset + WAITERS]
-  local owner = ARGV[ARGS_BEFORE_OWNERS + i]
+  local owner = ARGV[ARGS_BEFORE_OWNERS + number]
   local tombstone, failure = read_tombstone(waiters, owner)
   if failure then
     return failure
@@ -50,7 +50,7 @@ for i = 1, lock_count do
       return {'busy', now, redis.call('PTTL', name), state, holder, metadata, holder_who, index}
     end
     already_held = already_held + 1
-    local token_at, remaining_at = 2 * i + 1, 2 * i + 2
+    local token_at, remaining_at = 2 * number + 1, 2 * number + 2
     reply[token_at], reply[remaining_at] = parse_token(record.metadata) or '0', redis.call('PTTL', name)
   elseif redis.call('HEXISTS', waiters, 'g') == 1 then
     --@include short_field yield_left
@@ -74,8 +74,11 @@ for i = 1, lock_count do
   local token, failure = issue_token(fence, fence_ttl, now)
   if not token then
     -- Release the locks acquired so far.
+    --@include delete_lock_fields keep_foreign_fields
     for j = 1, i - 1 do
-      redis.call('DEL', KEYS[(j - 1) * KEYS_PER_LOCK + NAME])
+      local acquired = KEYS[(j - 1) * KEYS_PER_LOCK + NAME]
+      delete_lock_fields(acquired, ARGV[ARGS_BEFORE_OWNERS + j])
+      keep_foreign_fields(acquired)
     end
     return failure
   end

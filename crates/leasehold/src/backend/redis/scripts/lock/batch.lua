@@ -12,7 +12,7 @@
 --     y  done. The token of an acquisition is now.
 --     n  not done, because of contention or an error. The client sends this operation again on its own.
 -- First write
---   INCR, which a full server rejects. Acquisitions run first, because the server accepts any write after a DEL.
+--   INCR, which a full server rejects. Acquisitions run first, because the server accepts any write after an HDEL.
 local keys = KEYS
 local fence_ttl, acquisitions, client, owner_numbers = ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4]
 local owner_prefix, next_number = client .. ':', string.gmatch(owner_numbers, '%d+')
@@ -58,7 +58,7 @@ for i = 1, acquisitions do
   reply[i + 1] = done and 'y' or 'n'
 end
 
---@include redisson_channel
+--@include redisson_channel delete_lock_fields
 local channels, released = {}, {}
 for i = 1, releases do
   channels[i] = redisson_channel(keys[names_offset + i])
@@ -75,11 +75,22 @@ for i = 1, releases do
     and redis.pcall('HEXISTS', name, owner) == 1
     and (all_absent or redis.call('EXISTS', keys[waiters_offset + i]) == 0)
   if done then
+    delete_lock_fields(name, owner)
     released[#released + 1] = name
   end
   reply[acquisitions + i + 1] = done and 'y' or 'n'
 end
-if #released > 0 then
-  redis.call('DEL', unpack(released))
+if #released > 0 and redis.call('EXISTS', unpack(released)) > 0 then
+  --@include defer_release
+  -- Some records have foreign fields.
+  local operation = 0
+  for number in string.gmatch(owner_numbers, '%d+') do
+    operation = operation + 1
+    local name = operation > acquisitions and keys[names_offset + operation - acquisitions]
+    if name and reply[operation + 1] == 'y' and redis.call('EXISTS', name) == 1 then
+      defer_release(name, owner_prefix .. number)
+      reply[operation + 1] = 'n'
+    end
+  end
 end
 return table.concat(reply)

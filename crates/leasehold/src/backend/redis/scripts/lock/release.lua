@@ -15,7 +15,8 @@
 --   'released', as a string               there is no queue and no waiters hash
 --   now, as a string                      released; there is no waiter, or another client got the lock and a message
 --   released now broken NEXT delay        broken is '', or the side key or channel that kept waiters from being served;
---                                         delay is the ms until min_hold or a yield ends, or 0
+--                                         delay is the ms until min_hold or a yield ends, or 0.
+--                                         A further 1 says that the key has foreign fields, which were kept.
 --   not now found queued before NEXT      found is absent, other or foreign; queued is 1 if a wait was cancelled;
 --                                         before is 1 if this owner had already released.
 --                                         For the target `waiter`, unless the lock is free, the reply continues with
@@ -25,7 +26,7 @@
 --   NEXT is the owner, metadata and remaining time of the holder if that is an owner of the calling client.
 --   Otherwise it is '', '', 0, or '', '', -1 if the client must continue the hand-over with another release.
 -- First write
---   DEL, UNLINK, HDEL, ZREM or PEXPIRE, all of which a full server accepts.
+--   HDEL, UNLINK, DEL, ZREM or PEXPIRE, all of which a full server accepts.
 local name, queue, waiters = KEYS[1], KEYS[3], KEYS[4]
 -- A plain release has no client and no target.
 local owner, fence_ttl, client, target = ARGV[1], ARGV[2], ARGV[3], ARGV[5]
@@ -38,9 +39,14 @@ local redisson_waits = (holds or target == 'foreign') and redisson_is_waiting(na
 
 -- The three fast paths are for a plain release by the holder. In the first, no client has waited recently.
 local plain = holds and not client and not redisson_waits
-local side_keys = plain and redis.call('EXISTS', queue, waiters)
-if side_keys == 0 then
-  redis.call('DEL', name)
+local existing_keys
+if plain then
+  --@include delete_lock_fields
+  delete_lock_fields(name, owner)
+  -- The record still exists if it has foreign fields, which only the slow path handles.
+  existing_keys = redis.call('EXISTS', name, queue, waiters)
+end
+if existing_keys == 0 then
   return 'released'
 end
 
@@ -48,8 +54,7 @@ end
 local now, stamp = server_time()
 
 -- Second fast path: the queue is empty, but the waiters hash still exists.
-if side_keys == 1 and redis.pcall('TYPE', waiters).ok == 'hash' then
-  redis.call('DEL', name)
+if existing_keys == 1 and redis.pcall('TYPE', waiters).ok == 'hash' then
   redis.call('HSET', waiters, 'prev', owner)
   redis.call('HDEL', waiters, 'g')
   return stamp
@@ -62,8 +67,8 @@ client = client or string.sub(owner, 1, UUID_LENGTH)
 local ctx = new_context(KEYS, 'x', client, fence_ttl, now, stamp)
 
 -- Third fast path: the first waiter is live and known to be subscribed. The ranks are strings, because formatting a
--- number costs as much as a short command.
-local head = plain and redis.pcall('ZRANGE', queue, '0', '0')[1]
+-- number costs as much as a short command. A waiter has both side keys, so the record is not among the two keys.
+local head = existing_keys == 2 and redis.pcall('ZRANGE', queue, '0', '0')[1]
 if head then
   --@include count_subscribers
   local head_client = string.sub(head, 1, UUID_LENGTH)
@@ -75,7 +80,6 @@ if head then
   local wants_grant = kind == 'x' and not only_waits_until_free and mode == 'c'
   local subscribers = wants_grant and (head_client == client and 1 or count_subscribers(channel)) or 0
   if subscribers > 0 and client_status(deadline, mode, has_missed_grant, subscribers, now) == 'live' then
-    redis.call('DEL', name)
     -- If no token can be issued, the slow path finishes the release and notifies the waiter.
     local grant = grant_lock(ctx, head, lease, claim, owner)
     local delay = 0

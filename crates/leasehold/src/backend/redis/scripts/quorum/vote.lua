@@ -13,7 +13,7 @@
 --   The server may have lost holds from before `born`. The client decides whether that is long enough ago.
 -- First write
 --   SET of born if the server is new, or else INCR. A full server rejects both. For a repeated request PEXPIRE, which
---   it accepts. The DEL of an abandoned shared record comes before INCR.
+--   it accepts. The HDEL of an abandoned shared record comes before INCR.
 local name, fence, waiters, born_key = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
 local owner, lease, fence_ttl, who, least = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[5]
 

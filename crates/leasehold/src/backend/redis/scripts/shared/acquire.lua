@@ -8,13 +8,17 @@
 --       A barrier waiter that may have been queued before adds one of:
 --         queued <us>      when it was last known to be in the queue
 --         unanswered <ms>  how long ago it sent a request whose reply was lost, if it has no ticket
+--       A waiter that has queued at a latch with a time limit adds:
+--         opens <us>       when the limit ends
 -- Replies
 --   The same as those of lock/acquire.lua. All lists but `kind` have two more fields after `now`:
 --     more    1 if the client should run a release, because more waiters can be served
 --     grants  the grants to other owners of this client (see lib/shared_grants.lua)
 --   `held` ends with the number of a numbered permit, unless that is an unclaimed grant.
 --   The state in HOLDER is `several` if the holders were not read.
---   `void` is also the reply to a barrier party that may have passed so long ago that its mark has expired.
+--   `void` is also the reply to a barrier party that may have passed so long ago that its mark has expired, and to a
+--   waiter whose latch has vanished without opening.
+--   At a closed latch, `queued` ends with the ms until the time limit ends, or -1.
 -- First write
 --   As in lock/acquire.lua, unless the script first purges expired holds or reads a mailbox.
 local owner, lease, fence_ttl, who, _, kind, share, capacity = unpack(ARGV)

@@ -113,7 +113,13 @@ local function change_latch()
   remember('yes')
   record.used = operation == 'set' and tonumber(amount) or math.max(0, record.used - amount)
   if record.used == 0 then
-    redis.call('DEL', name)
+    if was_closed then
+      --@include delete_shared_record mark_opened
+      delete_shared_record(name, kind)
+      -- A ticket is ahead of the clock if that has been stepped back.
+      local last_ticket = redis.call('ZRANGE', queue, '-1', '-1', 'WITHSCORES')[2]
+      mark_opened(ctx, record, math.max(now, tonumber(last_ticket or 0)))
+    end
     return accept(0)
   end
   redis.call('HSET', name, 'kind', 'leasehold:' .. kind, 'mode', 'leasehold', 'used', 'u' .. format_int(record.used))

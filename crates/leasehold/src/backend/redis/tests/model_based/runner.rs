@@ -212,7 +212,7 @@ impl Run<'_> {
                 contention = Some(seen);
                 ModelReply::Busy
             }
-            AcquireReply::Queued { ticket, position, requeued, subscribers, contention: seen } => {
+            AcquireReply::Queued { ticket, position, requeued, subscribers, contention: seen, .. } => {
                 check_eq("subscribers", &subscribers, &Some(u64::from(client != UNSUBSCRIBED)))?;
                 contention = Some(seen);
                 new_ticket = Some(ticket);
@@ -269,9 +269,11 @@ impl Run<'_> {
         };
         let reply = self.harness.clients[by].server.release(request, CALL_TIMEOUT).await.map_err(describe)?;
         let actual = match reply.body {
-            ReleaseReply::Released { broken_key: None, min_hold_remaining: Duration::ZERO } => {
-                ModelReply::Released
-            }
+            ReleaseReply::Released {
+                broken_key: None,
+                min_hold_remaining: Duration::ZERO,
+                has_foreign_fields: false,
+            } => ModelReply::Released,
             ReleaseReply::NotHeld { queued, already_released: before, found } => {
                 ModelReply::NotHeld { queued, before, other: found == Found::Other }
             }

@@ -73,12 +73,26 @@ async fn closing_a_latch_again_releases_its_previous_waiters() {
     let (waiter, ticket) = client.enqueue_share(&keys, OPEN).await;
     let check = client.acquire_share(&keys, waiter, OPEN, Mode::Wait(Some(ticket))).await.unwrap();
     assert!(matches!(check.body, AcquireReply::Queued { position: 0, .. }));
-    // The latch and its queue are deleted. The ticket shows that the waiter belongs to the previous latch.
-    let mut admin = server.admin().await;
-    admin_call(&mut admin, &["DEL", keys.name(), &keys.queue().concat()]).await;
-    let closer = client.new_owner();
+}
+
+/// An older client opens a latch without setting `opened`.
+#[tokio::test]
+async fn served_waiter_passes_a_latch_that_opened_without_a_mark() {
+    let server = TestServer::start().await;
+    let keys = latch(&server);
+    let mut client = Client::new(&server).await;
+    let [closer, counter] = [client.new_owner(), client.new_owner()];
     client.change(&keys, closer, ChangeOp::Close(1, None)).await.unwrap();
-    expect_held(&client.acquire_share(&keys, waiter, OPEN, Mode::Wait(Some(ticket))).await.unwrap());
+    let (waiter, ticket) = client.enqueue_share(&keys, OPEN).await;
+    client.change(&keys, counter, ChangeOp::CountDown(1)).await.unwrap();
+    let mut admin = server.admin().await;
+    let waiters = keys.waiters().concat();
+    assert_eq!(admin_call(&mut admin, &["HDEL", &waiters, "opened"]).await.int(), 1);
+    let recheck = async || client.acquire_share(&keys, waiter, OPEN, Mode::Wait(Some(ticket))).await.unwrap();
+    expect_held(&recheck().await);
+    // A server that has lost its last writes can still have the hash of an earlier latch.
+    admin_call(&mut admin, &["HSET", &waiters, "joined", "1000 2000", "opened", "3000"]).await;
+    assert!(matches!(recheck().await.body, AcquireReply::OwnerEnded));
 }
 
 #[tokio::test]

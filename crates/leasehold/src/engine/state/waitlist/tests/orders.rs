@@ -86,6 +86,7 @@ impl Client {
             position: count - 1,
             requeued: false,
             subscribers: None,
+            opens_at: None,
             contention,
         };
         let reply = Reply::new(ServerTime(1), body);
