@@ -52,6 +52,8 @@ impl Server {
             run_id: run_id.to_owned(),
             mode,
             now: 0,
+            started: 0,
+            default_info: String::new(),
             is_full: false,
             is_loading: false,
             keys: Keyspace::default(),
@@ -148,6 +150,16 @@ impl Server {
     /// Sets whether the server has reached its memory limit.
     pub fn set_full(&mut self, is_full: bool) {
         self.state.is_full = is_full;
+    }
+
+    /// Makes the uptime count from now. It otherwise counts from the Unix epoch.
+    pub fn reset_uptime(&mut self) {
+        self.state.started = self.state.now;
+    }
+
+    /// Sets the reply to `INFO` and `INFO memory`, which is otherwise empty. The model itself evicts nothing.
+    pub fn set_memory_info(&mut self, text: &str) {
+        text.clone_into(&mut self.state.default_info);
     }
 
     /// Sets whether the server is loading its data, and refuses most commands with `LOADING`.

@@ -28,6 +28,10 @@ pub(crate) struct State {
     pub(crate) mode: Mode,
     /// In microseconds since the Unix epoch.
     pub(crate) now: i64,
+    /// When the process started, in the same unit.
+    pub(crate) started: i64,
+    /// The reply to `INFO` without a section, and to `INFO memory`.
+    pub(crate) default_info: String,
     pub(crate) is_full: bool,
     pub(crate) is_loading: bool,
     pub(crate) keys: Keyspace,
@@ -105,6 +109,7 @@ impl State {
             ("TIME", []) => Reply::Array(
                 [self.now / 1_000_000, self.now % 1_000_000].map(|part| bulk(part.to_string())).into(),
             ),
+            ("INFO", []) => bulk(&self.default_info),
             ("INFO", [section]) => bulk(self.info(&upper(section))),
             ("PUBLISH", [channel, message]) => {
                 count(self.connections.publish(Channels::Global, channel, message))
@@ -130,6 +135,7 @@ impl State {
         match section {
             "SERVER" => self.server_info(),
             "REPLICATION" => self.replication.info(),
+            "MEMORY" => self.default_info.clone(),
             _ => String::new(),
         }
     }
@@ -140,7 +146,11 @@ impl State {
             Mode::Cluster(_) => "cluster",
             Mode::Sentinel(_) => "sentinel",
         };
-        format!("# Server\r\nredis_version:7.0.15\r\nredis_mode:{mode}\r\nrun_id:{}\r\n", self.run_id)
+        let Self { run_id, now, started, .. } = self;
+        let uptime = (now - started) / 1_000_000;
+        format!(
+            "# Server\r\nredis_version:7.0.15\r\nredis_mode:{mode}\r\nrun_id:{run_id}\r\nuptime_in_seconds:{uptime}\r\n"
+        )
     }
 
     fn invalidate(&mut self, writer: Option<ClientId>) {

@@ -4,6 +4,7 @@ mod acl;
 mod bad_links;
 mod connection;
 mod error_messages;
+mod eviction;
 mod kvrocks;
 mod proxies;
 pub(crate) mod quorum;

@@ -394,6 +394,9 @@ impl Client {
     /// With [acknowledgement](ClientBuilder::acknowledge), it writes and deletes an unused key and waits for the
     /// replicas. During an outage it returns after about one [command timeout](ClientBuilder::command_timeout).
     ///
+    /// The client is not ready during its pause of 3 s after a server's restart, or while it refuses acquisitions with
+    /// [`ServerFull`](crate::ErrorKind::ServerFull).
+    ///
     /// These requests use a name that starts with the client's prefix, so the ACL must allow all keys with that prefix.
     ///
     /// ```

@@ -74,7 +74,9 @@ impl<'a> Deadline<'a> {
         reply.unwrap_or_else(|| {
             let server = driver.context.backend.address_of(&spec.keys);
             if engine::is_call_unsent() {
-                return Err(Error::from(BackendError::overloaded(&server)).with_lock(self.lock.name()));
+                let has_restarted = driver.context.backend.status(&spec.keys).has_restarted;
+                let cause = if has_restarted { BackendError::restarted } else { BackendError::overloaded };
+                return Err(Error::from(cause(&server)).with_lock(self.lock.name()));
             }
             let message = format!("{server} did not reply before the time limit");
             Err(Error::new(ErrorKind::TimedOut, message).with_lock(self.lock.name()).with_may_have_run(true))

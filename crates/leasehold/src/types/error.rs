@@ -29,6 +29,10 @@ pub enum ErrorKind {
     /// name or a [prefix](crate::ClientBuilder::prefix). The value may be an application's data.
     Foreign,
     /// The server is out of memory. Nothing was written.
+    ///
+    /// A client also refuses acquisitions with this error if a `volatile-*` policy evicts keys while fewer than 1,000 have
+    /// an expiry, because those keys include the held locks. That lasts for 30 s, and then while so few keys have an
+    /// expiry and over 95% of `maxmemory` is used. The client needs `INFO` to notice such evictions.
     ServerFull,
     /// The queue has reached [`max_waiters`](crate::Lock::max_waiters). Nothing was written. A wait with a time limit
     /// reports this as [`Busy`](Self::Busy).

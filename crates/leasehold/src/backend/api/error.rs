@@ -98,6 +98,15 @@ impl BackendError {
         Self::not_applied(BackendErrorKind::TimedOut, message)
     }
 
+    /// Creates the error for an acquisition during the pause after a restart.
+    pub(crate) fn restarted(address: &str) -> Self {
+        let message = format!(
+            "{address} has restarted, so acquisitions are paused while holders check their locks; try again in a few \
+             seconds"
+        );
+        Self::not_applied(BackendErrorKind::Refusing, message)
+    }
+
     /// Creates the error for an operation that a quorum cannot perform.
     pub(crate) fn unsupported() -> Self {
         let message = "a quorum does not support this operation; use a client for a single server";

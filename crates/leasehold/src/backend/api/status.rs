@@ -25,9 +25,11 @@ pub(crate) struct ShardStatus {
     pub(crate) delivery: Delivery,
     /// The shard reports changes to renewed locks with [`Push::Changed`](super::Push::Changed).
     pub(crate) tracks_changes: bool,
-    /// The server process that replies now, or an earlier one. `None` if it is unknown or there are several; a
-    /// grant must then be claimed before it is used.
+    /// The server process that replies now, or an earlier one. `None` if it is unknown or there are several, or if
+    /// the client may not get a new hold now; a grant must then be claimed before it is used.
     pub(crate) run_id: Option<RunId>,
+    /// The server has just restarted, so acquisitions are paused.
+    pub(crate) has_restarted: bool,
     /// How many replicas must acknowledge a hold. `None` if the client knows of none that it should wait for.
     pub(crate) replicas: Option<u32>,
     /// The counted replicas are late, so the holder in a reply may never get its guard.

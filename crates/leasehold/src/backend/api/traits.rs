@@ -96,8 +96,8 @@ pub(crate) trait Backend: Send + Sync + 'static {
         Ok(None)
     }
 
-    /// Fails if the shard of this lock could not give a hold now: it refuses writes, is full, or lacks the replicas
-    /// that the client requires. Stores nothing.
+    /// Fails if the shard of this lock could not give a hold now: it refuses writes, is full, has just restarted, or
+    /// lacks the replicas that the client requires. Stores nothing.
     async fn probe(&self, _keys: &Keys, _timeout: Duration) -> Result<()> {
         Ok(())
     }
@@ -110,6 +110,12 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// Returns `None` if requests for this lock can be sent now. During an outage, returns a call that completes
     /// when they can.
     fn ready<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>>;
+
+    /// Like [`ready`](Self::ready), for a request that can give a new hold. The call also waits for the end of the pause
+    /// after a restart, and fails while the server evicts locks.
+    fn ready_to_acquire<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>> {
+        self.ready(keys, timeout)
+    }
 
     /// Counts one request against the window of the lock's server, and returns `true`, if the window has room. The
     /// current task must then send its request at once. The default suits a backend that cannot be overloaded.

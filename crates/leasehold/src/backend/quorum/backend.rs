@@ -284,6 +284,7 @@ impl Backend for Quorum {
             delivery,
             tracks_changes: false,
             run_id: None,
+            has_restarted: false,
             replicas: None,
             is_ack_overdue: false,
             // A reply from one server says nothing about a majority.

@@ -87,11 +87,14 @@ impl<'a> CallAdmission<'a> {
         self.is_admitted
     }
 
-    /// Waits for a connection during an outage. Callers do this before they mark a request as in flight in the table,
-    /// because a call that is cancelled after that must send a release, in case the request has reached the server.
+    /// Waits for a connection during an outage, and for the end of the pause after a restart. Callers do this before they
+    /// mark a request as in flight in the table, because a call that is cancelled after that must send a release, in case
+    /// the request has reached the server.
     pub(super) async fn until_connected(&mut self) -> Result<(), BackendError> {
         let timeout = self.context.settings.command_timeout;
-        let Some(reconnect) = self.context.backend.ready(&self.spec.keys, timeout) else { return Ok(()) };
+        let Some(reconnect) = self.context.backend.ready_to_acquire(&self.spec.keys, timeout) else {
+            return Ok(());
+        };
         self.has_waited = true;
         reconnect.await.map_err(|error| self.describe_refusal(error))
     }

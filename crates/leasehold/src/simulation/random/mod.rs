@@ -201,10 +201,10 @@ fn check_idle(world: &World, deployment: &Deployment, Member { process, single, 
     assert!(connections <= most_connections, "{} has {connections} connections while idle", process.name);
     // One task follows the host name of a client of one address.
     let lookups = usize::from(matches!(deployment.layout, Layout::Standalone | Layout::OneAddress));
-    // The engine has five tasks, the router one, each primary eleven, and each connection one.
+    // The engine has five tasks, the router one, each primary twelve, and each connection one.
     let tasks = process.task_count();
     assert!(
-        tasks <= 6 + primaries * 11 + fences + lookups + connections,
+        tasks <= 6 + primaries * 12 + fences + lookups + connections,
         "{} has {tasks} tasks while idle",
         process.name
     );

@@ -228,6 +228,7 @@ impl Deployment {
         let mode = self.mode_of(machine);
         let mut network = self.world.network();
         network.boot(machine, mode);
+        network.with_server(machine, leasehold_model::Server::reset_uptime);
         if let Some(data) = data {
             network.with_server(machine, |server| server.apply(data));
         }

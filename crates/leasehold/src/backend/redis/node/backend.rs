@@ -16,7 +16,7 @@ use super::fence::FenceConnection;
 use super::push_state::PushStatus;
 use super::replicas::{self, Origin};
 use super::state::NodeState;
-use super::{acknowledge, batch, confirm, inspect, observe, scan, tracking};
+use super::{acknowledge, batch, confirm, gate, inspect, observe, scan, tracking};
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, Call, Change, ChangeOp,
     ChangeReply, Claim, Delivery, ExtendedOps, Mode, Observation, Observe, Ownership, Proclaim, RaiseToken,
@@ -268,6 +268,7 @@ impl Backend for RedisNode {
             state.push.note_needed(Duration::ZERO);
         }
         let link = state.links.nearest();
+        gate::check_request(state, link, timeout).await?;
         let in_flight = state.batch_queue(link).start_op(batch::hash_slot(state, keys));
         // The batch script issues clock tokens only, and knows no tickets.
         if in_flight.under_load
@@ -285,7 +286,9 @@ impl Backend for RedisNode {
                     holder_info: request.holder_info.to_owned(),
                 }),
             };
-            match batch::submit(state, link, op, timeout).await? {
+            let batched = batch::submit(state, link, op, timeout).await?;
+            gate::check_reply(state)?;
+            match batched {
                 Batched::Applied(at) => return Ok(reply::acquired_at(at, lease)),
                 // Later calls are no longer batched, and would overtake this one if it had no ticket. A ticket would
                 // exempt it from `max_waiters`.
@@ -300,6 +303,7 @@ impl Backend for RedisNode {
         let sent = Instant::now();
         let decode = |value| reply::acquire(value, &request);
         let reply = self.call_checked(link, &SCRIPTS.of(keys.kind()).acquire, timeout, args, decode).await?;
+        gate::check_reply(state)?;
         self.keep_waiter_informed(keys, &reply.body, request.is_unsubscribed, sent);
         Ok(reply)
     }
@@ -331,6 +335,9 @@ impl Backend for RedisNode {
         let args = || state.encoder.release(&request, state.links.run_id());
         let decode = |value| reply::release(value, keys);
         let reply = self.call_checked(link, &SCRIPTS.of(keys.kind()).release, timeout, args, decode).await?;
+        if let ReleaseReply::NotHeld { queued: false, already_released: false, .. } = reply.body {
+            state.eviction.note_vanished_hold();
+        }
         if batchable && matches!(reply.body, ReleaseReply::Released { .. }) {
             // The reply has the server's time only if a batch would have skipped the release.
             state.batch_queue(link).contended.set(keys, reply.at != ServerTime(0));
@@ -376,7 +383,8 @@ impl Backend for RedisNode {
     }
 
     async fn probe(&self, keys: &Keys, timeout: Duration) -> Result<()> {
-        extend::probe(&self.state, keys, timeout).await.map_err(BackendError::without_effect)
+        extend::probe(&self.state, keys, timeout).await.map_err(BackendError::without_effect)?;
+        gate::check(&self.state)
     }
 
     async fn untrack(&self, keys: &Keys, timeout: Duration) -> Result<()> {
@@ -396,6 +404,15 @@ impl Backend for RedisNode {
             return None;
         }
         Some(Box::pin(async move { self.state.session(link, timeout).await.map(drop) }))
+    }
+
+    fn ready_to_acquire<'a>(&'a self, _: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>> {
+        let state = &*self.state;
+        let link = state.links.nearest();
+        if state.links.pick(link).is_some() && gate::check(state).is_ok() {
+            return None;
+        }
+        Some(Box::pin(gate::wait(state, link, timeout)))
     }
 
     fn try_admit(&self, _: &Keys, priority: Priority) -> bool {
@@ -446,8 +463,9 @@ impl Backend for RedisNode {
             },
             tracks_changes: self.state.tracks_changes(),
             // Without it, a grant is claimed before use. A virtual node hides which process wrote the grant, and
-            // only the claim waits for the replicas.
-            run_id: server.filter(|_| is_standalone && needs_no_ack),
+            // only the claim waits for the replicas and at the gate.
+            run_id: server.filter(|_| is_standalone && needs_no_ack && gate::check(&self.state).is_ok()),
+            has_restarted: self.state.restart.is_paused(),
             replicas: count.filter(|count| *count > 0 || replicas.is_replicated(server)),
             is_ack_overdue: replicas.is_overdue(),
             round_trip: ack_delay.max(links.round_trip()),
@@ -487,7 +505,10 @@ impl ExtendedOps for RedisNode {
     ) -> Result<Reply<AcquireAllReply>> {
         let args = || self.state.encoder.acquire_all(&request);
         let decode = |value| reply::acquire_all(value, &request);
-        self.call_checked(self.state.links.nearest(), &SCRIPTS.acquire_all, timeout, args, decode).await
+        let link = self.state.links.nearest();
+        gate::check_request(&self.state, link, timeout).await?;
+        let reply = self.call_checked(link, &SCRIPTS.acquire_all, timeout, args, decode).await?;
+        gate::check_reply(&self.state).map(|()| reply)
     }
 
     async fn adopt(&self, request: Adopt<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
@@ -502,10 +523,12 @@ impl ExtendedOps for RedisNode {
     }
 
     async fn change(&self, request: Change<'_>, timeout: Duration) -> Result<Reply<ChangeReply>> {
+        let is_upgrade = matches!(request.op, ChangeOp::Share(Share::WRITER, _));
+        if is_upgrade {
+            gate::wait(&self.state, Link::Background, timeout).await?;
+        }
         // A lost downgrade is harmless, because the client already uses the smaller share.
-        if matches!(request.op, ChangeOp::Share(Share::WRITER, _))
-            && replicas::decide(&self.state, request.keys, Link::Background, timeout).await?
-        {
+        if is_upgrade && replicas::decide(&self.state, request.keys, Link::Background, timeout).await? {
             return Box::pin(extend::upgrade(&self.state, request, timeout)).await;
         }
         // Uses the same connection as rechecks, which must see the effect of a cancelled change.
@@ -541,6 +564,7 @@ impl ExtendedOps for RedisNode {
 #[async_trait]
 impl Voter for RedisNode {
     async fn vote(&self, request: &Vote, timeout: Duration) -> Result<Reply<VoteReply>> {
+        gate::check(&self.state)?;
         // The quorum has admitted the call on one server. Each server also bounds the votes that it has not answered.
         if !self.try_admit(&request.keys, Priority::Continuation) {
             let arrival = Arrival::at(self.state.clock.now());

@@ -12,6 +12,8 @@ use uuid::Uuid;
 
 use super::admission::{Admission, monitor};
 use super::backend::RedisNode;
+use super::gate::pause::RestartPause;
+use super::gate::pressure::Evictions;
 use super::hazards::Reported;
 use super::host_name::{self, Destinations};
 use super::push_state::{PushState, TrackingTarget};
@@ -20,7 +22,7 @@ use super::replicas::counter;
 use super::replicas::witness::{NoWitness, Witness};
 use super::shard_channels::ShardChannels;
 use super::state::NodeState;
-use super::{acknowledge, batch, confirm, subscriber, supervise, tracking};
+use super::{acknowledge, batch, confirm, gate, subscriber, supervise, tracking};
 use crate::backend::api::{PushHandler, Result};
 use crate::backend::redis::codec::{Encoder, ErrorDecoder};
 use crate::backend::redis::conn::fred_transport::FredDialer;
@@ -155,6 +157,8 @@ impl Connector {
             ),
             destinations: Destinations::default(),
             admission: Admission::new(clock.clone()),
+            restart: RestartPause::default(),
+            eviction: Evictions::default(),
             clock: clock.clone(),
             dialer,
             encoder: Encoder::new(client, &prefix, config.fence_ttl, config.redisson),
@@ -190,6 +194,7 @@ impl Connector {
             background.spawn(monitor::run(Arc::clone(&state), Link::Background)),
             background.spawn(subscriber::run(Arc::clone(&state), pushes.clone())),
             background.spawn(tracking::run(Arc::clone(&state), pushes, tracking_queue)),
+            background.spawn(gate::run(Arc::clone(&state))),
         ];
         if state.config.ack != AckPolicy::Off {
             tasks.push(background.spawn(acknowledge::run(Arc::clone(&state), ack_queue)));

@@ -103,6 +103,9 @@ pub(super) async fn renew(
             state.close_if_shifted(session, error);
         }
     })?;
+    if results.iter().any(|result| matches!(result, Ok(Ownership::NotHeld(_)))) {
+        state.eviction.note_vanished_hold();
+    }
     if lookup != Lookup::Target {
         tracking::track(state, batch, &results);
     }

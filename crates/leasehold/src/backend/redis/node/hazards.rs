@@ -32,10 +32,11 @@ pub(super) fn is_new(warning: &AtomicBool) -> bool {
     !warning.swap(true, Ordering::Relaxed)
 }
 
-/// Logs each warning that applies, once per client. `info` is the server's reply to `INFO server`.
-pub(super) async fn check(server: &str, reported: &Warnings, client: &Client, info: &str) {
+/// Logs each warning that applies, once per client. `info` is the server's reply to `INFO server`. Returns its
+/// reply to `INFO memory`.
+pub(super) async fn check(server: &str, reported: &Warnings, client: &Client, info: &str) -> String {
     if info.is_empty() {
-        return;
+        return String::new();
     }
     // Garnet does not report the setting.
     if info_field(info, "garnet_version:").is_some() && is_new(&reported.garnet) {
@@ -63,6 +64,7 @@ pub(super) async fn check(server: &str, reported: &Warnings, client: &Client, in
              clients to one region, or use another database"
         );
     }
+    memory
 }
 
 /// Returns a section of `INFO`, which is empty if the server does not have it or refuses it.

@@ -4,8 +4,8 @@
 //! [supervisor](supervise), a [batching task](batch) and a [monitor](admission::monitor) of its window. The
 //! [subscriber] owns the push connection, and one more task enables [tracking] of renewed keys. If [replicas] must
 //! [acknowledge] holds, that has its own connection and tasks. So do the commands of a [fence]. A client of one
-//! address has a task that follows its [host name](host_name). The tasks share a
-//! [`NodeState`](state::NodeState), and end when the node is closed or dropped.
+//! address has a task that follows its [host name](host_name). Another task controls the [gate] for new holds. The
+//! tasks share a [`NodeState`](state::NodeState), and end when the node is closed or dropped.
 //!
 //! Calls on one connection run in the order of their first poll. The exception is a call that gets `NOSCRIPT`,
 //! which is sent again if its future is still alive. A call that is dropped while it waits for a connection or a
@@ -24,6 +24,7 @@ pub(super) mod extend;
 pub(super) mod fence;
 mod fence_calls;
 pub(super) mod fence_link;
+mod gate;
 mod hash_filter;
 mod hazards;
 mod host_name;

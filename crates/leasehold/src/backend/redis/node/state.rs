@@ -16,6 +16,8 @@ use tokio_util::sync::CancellationToken;
 use super::ack_job::{Confirmation, Job};
 use super::admission::{Admission, Mark, Sample};
 use super::batch_queue::BatchQueue;
+use super::gate::pause::RestartPause;
+use super::gate::pressure::Evictions;
 use super::hazards::Reported;
 use super::host_name::Destinations;
 use super::push_state::{PushState, PushStatus, TrackingTarget};
@@ -57,6 +59,8 @@ pub(super) struct NodeState {
     pub(super) links: Links,
     pub(super) destinations: Destinations,
     pub(super) admission: Admission,
+    pub(super) restart: RestartPause,
+    pub(super) eviction: Evictions,
     /// One queue per link.
     pub(super) batches: [BatchQueue; 2],
     pub(super) push: PushState,

@@ -122,6 +122,9 @@ impl Supervisor<'_> {
         loop {
             let session = Arc::clone(&next.session);
             let is_replacement = current.is_some();
+            if self.serves_locks() && !state.config.is_in_quorum {
+                state.restart.note_connection(&next.info);
+            }
             self.install(&session, current.take(), was_superseded, &mut retiring).await;
             if is_replacement {
                 // A server that stalls or refuses writes for long must not cause a stream of connections.
@@ -135,7 +138,9 @@ impl Supervisor<'_> {
                 // Not repeated after a failure, in case a proxy closes the connection on these commands.
                 let is_checker = self.serves_locks() && self.link == Link::Background;
                 if is_checker && checked.replace(run_id) != Some(run_id) {
-                    hazards::check(state.address(), &state.reported, &session.client, info).await;
+                    let memory =
+                        hazards::check(state.address(), &state.reported, &session.client, info).await;
+                    state.eviction.note_policy(&memory);
                 }
                 pending().await
             };

@@ -226,6 +226,15 @@ impl Backend for Router {
         ))
     }
 
+    fn ready_to_acquire<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>> {
+        if self.opened(keys).is_some_and(|node| node.ready_to_acquire(keys, timeout).is_none()) {
+            return None;
+        }
+        let call =
+            move |node: Arc<RedisNode>| async move { finish(node.ready_to_acquire(keys, timeout)).await };
+        Some(Box::pin(self.call(keys, timeout, call)))
+    }
+
     fn try_admit(&self, keys: &Keys, priority: Priority) -> bool {
         let map = self.routes.map.borrow();
         let node = map.owner(keys).and_then(|shard| shard.opened());

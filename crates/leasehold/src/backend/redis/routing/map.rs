@@ -276,18 +276,16 @@ impl Routes {
         shard.node.get_or_init(open).clone()
     }
 
-    /// Returns the handler for one node, which limits a report of missed messages to that node's locks.
+    /// Returns the handler for one node, which limits a report of missed messages or of a restart to that node's locks.
     fn pushes_of(self: &Arc<Self>, shard: &Arc<Shard>) -> PushHandler {
         let routes = Arc::downgrade(self);
         let shard = Arc::downgrade(shard);
         let handler = PushHandler::default();
         let engine = self.connector.pushes.clone();
+        let own = Locks::new(move |keys| stores(&routes, &shard, keys));
         handler.set(move |push| match push {
-            Push::Missed => {
-                let routes = routes.clone();
-                let shard = shard.clone();
-                engine.notify(Push::MissedFor(Locks::new(move |keys| stores(&routes, &shard, keys))));
-            }
+            Push::Missed => engine.notify(Push::MissedFor(own.clone())),
+            Push::Moved(_) => engine.notify(Push::Moved(own.clone())),
             push => engine.notify(push),
         });
         handler

@@ -129,6 +129,9 @@ impl Acquisition<'_> {
     /// Returns the error for a call whose time has run out before the server replied.
     pub(super) fn no_reply_error(&self) -> Error {
         let server = self.context.backend.address_of(&self.spec.keys);
+        if self.context.backend.status(&self.spec.keys).has_restarted {
+            return self.error(BackendError::restarted(&server));
+        }
         if !self.admission.is_admitted() {
             return self.error(BackendError::overloaded(&server));
         }

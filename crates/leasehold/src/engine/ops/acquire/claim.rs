@@ -70,7 +70,11 @@ async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Acc
     let sent = context.now();
     let mut retry = 0;
     loop {
-        let result = context.backend.claim(spec.claim(owner), context.settings.command_timeout.into()).await;
+        let result = async {
+            acquisition.admission.until_connected().await?;
+            context.backend.claim(spec.claim(owner), context.settings.command_timeout.into()).await
+        }
+        .await;
         let error = match result.map(|reply| reply.body) {
             Ok(Ownership::Held { token, remaining, number }) => {
                 // Starts the hold, unless less than half of the lease is left.

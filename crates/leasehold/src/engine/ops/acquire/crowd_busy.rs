@@ -56,7 +56,8 @@ pub(super) fn busy_at(
     }
     if !is_recent(answered_at) {
         // Without a connection, the crowd's own recheck costs the server nothing, and gives its calls the right error.
-        let is_connected = context.backend.ready(&spec.keys, context.settings.command_timeout).is_none();
+        let is_connected =
+            context.backend.ready_to_acquire(&spec.keys, context.settings.command_timeout).is_none();
         return Err(if is_connected { Missing::ReplyOfServer(shared) } else { Missing::NewsOfLock });
     }
     let remaining = Remaining::For(lease.saturating_sub(context.now().since(seen_at)));

@@ -3,6 +3,7 @@
 mod acknowledgement;
 mod attempts;
 mod cluster;
+mod eviction;
 mod fence;
 mod fixture;
 mod host_name;
@@ -15,6 +16,7 @@ mod quorum_queue;
 mod quorum_stalls;
 mod refusals;
 mod replicas;
+mod restart;
 mod sentinel;
 
 use std::time::Duration;

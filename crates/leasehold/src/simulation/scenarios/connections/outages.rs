@@ -139,7 +139,7 @@ fn restart_without_data_ends_the_hold() {
         assert_pending(SECOND * 10, &mut waiter).await;
         f.deployment.start_again(0, None);
         assert!(matches!(within(SECOND * 3, guard.lost()).await, LostReason::Gone | LostReason::Taken));
-        let next = ends_within(SECOND * 2, waiter).await.unwrap();
+        let next = ends_within(SECOND * 5, waiter).await.unwrap();
         assert!(next.token() > guard.token() && run_id() != old_run_id);
         sleep(LEASE * 3).await;
         release(next).await;

@@ -77,7 +77,7 @@ fn a_loading_server_fails_a_try_and_delays_a_wait() {
         let error = assert_fails(lock.no_wait().acquire().await, Unavailable, "LOADING");
         assert!(!error.may_have_changed_server());
         f.server(0, |server| server.set_loading(false));
-        release(ends_within(SECOND * 3, waiter).await.unwrap()).await;
+        release(ends_within(SECOND * 6, waiter).await.unwrap()).await;
     });
 }
 

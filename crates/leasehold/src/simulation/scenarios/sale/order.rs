@@ -41,11 +41,12 @@ fn a_load_that_keeps_crossing_the_threshold_keeps_the_lock_busy() {
         let sale = Sale { rate: 5_000, limit: ms(200), hold_time: ms(48), ..SALE };
         let results = Arc::default();
         for _ in 0..2 {
-            let heavy = sale.count_holds(&peers, ms(600), &results).await;
+            // The crowd forms after about 400 ms, and the calls that have queued by then give up 200 ms later.
+            let heavy = sale.count_holds(&peers, ms(650), &results).await;
             assert!(waiters(&peers[0]).await <= 2);
             let mild = Sale { rate: 100, ..sale }.count_holds(&peers, SECOND * 6, &results).await;
             assert!(waiters(&peers[0]).await >= 18, "the calls have not returned to the server's queue");
-            assert!(heavy >= 11 && mild >= 118, "{heavy} and {mild} holds");
+            assert!(heavy >= 12 && mild >= 118, "{heavy} and {mild} holds");
         }
         finish(&scene, &results).await;
     });

@@ -18,6 +18,8 @@ fn queue_order_is_rebuilt_from_tickets_after_a_restart() {
             rig.world.network().partitions.pop();
             sleep(SECOND * 2).await;
         }
+        // The last one pauses its acquisitions after it has found the new process.
+        sleep(SECOND * 3).await;
         release(interim).await;
         serve(PROMPT, waiters).await;
         assert_clean(&rig);
@@ -92,7 +94,7 @@ fn wait_on_a_dead_server_backs_off() {
         let attempts = rig.world.network().attempts - before;
         assert!((1..40).contains(&attempts), "{attempts} attempts");
         rig.deployment.start_again(0, None);
-        serve(SECOND * 3, [waiter]).await;
+        serve(SECOND * 6, [waiter]).await;
     });
 }
 

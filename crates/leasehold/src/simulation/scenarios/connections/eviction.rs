@@ -1,0 +1,119 @@
+//! When a client starts and stops refusing acquisitions because of evictions. The figures of `INFO` are scripted.
+
+use super::*;
+use crate::ErrorKind::ServerFull;
+
+/// Enough for the next regular reading.
+const READING: Duration = ms(3_100);
+const REFUSAL: Duration = ms(30_000);
+
+fn report(f: &Fixture, policy: &str, evicted: u32, expiring: [u32; 2], percent_used: u32) {
+    let [first, second] = expiring;
+    let info = format!(
+        "used_memory:{percent_used}000\r\nmaxmemory:100000\r\nmaxmemory_policy:{policy}\r\nevicted_keys:{evicted}\r\n\
+         # Keyspace\r\ndb0:keys=9000,expires={first},avg_ttl=0\r\ndb1:keys=9000,expires={second},avg_ttl=0\r\n"
+    );
+    f.server(0, |server| server.set_memory_info(&info));
+}
+
+/// Returns a client of a full server that has evicted keys only before the client connected.
+async fn connect(f: &Fixture) -> Client {
+    report(f, "volatile-lru", 5, [10, 0], 99);
+    let client = f.connect(f.builder()).await;
+    sleep(MOMENT).await;
+    client
+}
+
+async fn is_refused(client: &Client) -> bool {
+    let result = client.lock("probe").unwrap().acquire().await;
+    let Ok(guard) = result else {
+        assert_fails(result, ServerFull, "volatile-lru");
+        return true;
+    };
+    release(guard).await;
+    false
+}
+
+/// Makes the server evict one of few keys, and waits until the client has noticed.
+async fn evict(f: &Fixture, client: &Client, percent_used: u32) {
+    assert!(!is_refused(client).await);
+    report(f, "volatile-lru", 6, [10, 0], percent_used);
+    sleep(READING).await;
+    assert!(is_refused(client).await);
+}
+
+#[test]
+fn refusal_lasts_for_30_seconds() {
+    Fixture::run(Standalone, async |f| {
+        let client = connect(&f).await;
+        evict(&f, &client, 95).await;
+        sleep(REFUSAL.saturating_sub(READING)).await;
+        assert!(is_refused(&client).await);
+        sleep(READING * 2).await;
+        assert!(!is_refused(&client).await);
+    });
+}
+
+#[test]
+fn refusal_continues_until_its_cause_is_removed_or_hidden() {
+    let remedies: [fn(&Fixture); 5] = [
+        |f| report(f, "volatile-lru", 6, [10, 0], 95),
+        |f| report(f, "volatile-lru", 900, [500, 500], 100),
+        |f| report(f, "noeviction", 6, [10, 0], 96),
+        |f| {
+            f.server(0, |server| {
+                server.set_memory_info("maxmemory_policy:volatile-lru\r\nevicted_keys:7\r\n")
+            })
+        },
+        |f| f.server(0, |server| server.set_denied(&["INFO"])),
+    ];
+    for remedy in remedies {
+        Fixture::run(Standalone, async |f| {
+            let client = connect(&f).await;
+            evict(&f, &client, 96).await;
+            sleep(REFUSAL * 3).await;
+            assert!(is_refused(&client).await);
+            remedy(&f);
+            sleep(READING).await;
+            assert!(!is_refused(&client).await);
+            assert_eq!(Trace::current().count("little else to evict"), 1);
+        });
+    }
+}
+
+#[test]
+fn holds_continue_but_no_new_one_starts() {
+    Fixture::run(Standalone, async |f| {
+        let client = connect(&f).await;
+        let lock = client.lock("a").unwrap();
+        let guard = hold(&lock).await;
+        let waiter = f.queue(&lock).await;
+        evict(&f, &client, 99).await;
+        let health = client.health().await;
+        assert!(!health.is_ready() && health.to_string().contains("volatile-lru"), "{health}");
+        assert_fails(client.all(["b", "c"]).unwrap().acquire().await, ServerFull, "volatile-lru");
+        guard.confirm().await.unwrap();
+        release(guard).await;
+        assert_fails(ends_within(MOMENT, waiter).await, ServerFull, "volatile-lru");
+        f.assert_clean_after(SECOND).await;
+    });
+}
+
+#[test]
+fn vanished_hold_prompts_a_reading() {
+    for is_released in [false, true] {
+        Fixture::run(Standalone, async |f| {
+            let client = connect(&f).await;
+            let guard = hold(&client.lock("a").unwrap()).await;
+            report(&f, "volatile-lru", 6, [10, 0], 99);
+            f.admin(0..1, &["DEL", "a"]);
+            if is_released {
+                assert_ne!(guard.release().await.unwrap(), Outcome::Released);
+            } else {
+                guard.confirm().await.unwrap_err();
+            }
+            sleep(MOMENT).await;
+            assert!(is_refused(&client).await);
+        });
+    }
+}
