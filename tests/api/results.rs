@@ -53,6 +53,7 @@ async fn into_result_reports_a_loss_that_only_the_release_finds() {
     let error = tokio::task::spawn_blocking(|| blocking.run(work).into_result()).await.unwrap().unwrap_err();
     let error = error.downcast::<Error>().unwrap();
     assert_eq!((error.kind(), error.lock()), (ErrorKind::Lost, Some(lock.name())));
+    assert!(error.is_work_finished() && error.to_string().contains("the work finished, but"), "{error}");
 }
 
 #[tokio::test]
@@ -85,7 +86,8 @@ async fn the_result_of_a_slot_fails_if_the_success_is_not_recorded() {
         result.into_result()
     };
     let result = tokio::task::spawn_blocking(once).await.unwrap();
-    assert!(matches!(&result, Err(AppError::Lock(error)) if error.kind() == ErrorKind::Lost), "{result:?}");
+    let Err(AppError::Lock(error)) = result else { panic!("{result:?}") };
+    assert_eq!((error.kind(), error.is_work_finished()), (ErrorKind::Lost, true));
 }
 
 #[tokio::test]
@@ -134,6 +136,7 @@ async fn a_guard_stops_its_work_when_the_lock_is_lost() {
     let guard = lock.no_wait().acquire().await.unwrap();
     let error = guard.run(work).await.unwrap_err();
     assert_eq!((error.kind(), error.lock()), (ErrorKind::Lost, Some(lock.name())));
+    assert!(!error.is_work_finished());
 }
 
 #[tokio::test]

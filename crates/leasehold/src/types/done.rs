@@ -44,7 +44,8 @@ impl<T> Done<T> {
     /// # Errors
     ///
     /// [`ErrorKind::Lost`] if the work may have overlapped with another holder's, and the error
-    /// of the release if the server refused it. The work has run to its end in both cases. An
+    /// of the release if the server refused it. The work has run to its end in both cases, which
+    /// [`Error::is_work_finished`] reports. An
     /// [unknown](Outcome::Unknown) outcome is not an error, because the work finished within its lease.
     ///
     /// Otherwise [`ErrorKind::Stopped`] if the work [was stopped](Self::is_stopped).
@@ -99,7 +100,7 @@ impl Outcome {
     }
 }
 
-/// Fails if the release of `lock` failed or found the lock lost.
+/// Fails if the release of `lock`, whose work has finished, failed or found the lock lost.
 pub(crate) fn check_release(release: Result<Outcome, Error>, lock: &str) -> Result<(), Error> {
-    release?.into_result().map_err(|error| error.with_lock(lock))
+    release.and_then(Outcome::into_result).map_err(|error| error.with_lock(lock).after_finished_work())
 }

@@ -127,6 +127,7 @@ struct Inner {
     context: Option<Context>,
     detail: Option<Detail>,
     may_have_run: bool,
+    work_finished: bool,
 }
 
 /// The cause of an error, in a form that a program can inspect.
@@ -197,6 +198,11 @@ impl Error {
         self
     }
 
+    pub(crate) fn after_finished_work(mut self) -> Self {
+        self.0.work_finished = true;
+        self
+    }
+
     pub(crate) fn with_lock(mut self, lock: &str) -> Self {
         self.0.lock = Some(lock.to_owned());
         self
@@ -214,6 +220,19 @@ impl Error {
             Some(Detail::Busy(busy)) => Some(busy),
             _ => None,
         }
+    }
+
+    /// Returns `true` if the work under [this lock](Self::lock) has returned its output, and only a later step has failed,
+    /// such as the release. With [`ErrorKind::Lost`], the work may have overlapped with another holder's.
+    ///
+    /// The work's effects have happened, so do not report it as failed or run it again. If it is `false`, the work may have
+    /// been dropped at any await.
+    ///
+    /// An error that enclosing work passes on from a nested call still describes the nested work. If you nest locks, also
+    /// compare the [name](Self::lock).
+    #[must_use]
+    pub fn is_work_finished(&self) -> bool {
+        self.0.work_finished
     }
 
     /// Returns why the hold was lost, if the kind is [`ErrorKind::Lost`].
@@ -235,7 +254,15 @@ impl Error {
     /// ```
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
         let message = message.into();
-        Self(Box::new(Inner { kind, message, lock: None, context: None, detail: None, may_have_run: false }))
+        Self(Box::new(Inner {
+            kind,
+            message,
+            lock: None,
+            context: None,
+            detail: None,
+            may_have_run: false,
+            work_finished: false,
+        }))
     }
 
     /// Returns the lock's name, including the prefix, if the error concerns a lock.
@@ -317,6 +344,9 @@ impl fmt::Display for Error {
         let inner = &*self.0;
         if let Some(lock) = &inner.lock {
             write!(f, "lock {lock:?}: ")?;
+        }
+        if inner.work_finished {
+            f.write_str("the work finished, but ")?;
         }
         f.write_str(&inner.message)?;
         if self.may_have_changed_server() {
