@@ -90,6 +90,7 @@ async fn add_loads(
         }
     };
     table.push(&format!("Renewals{suffix}"), cost(servers, renewals).await?);
+    drop(guards);
     client.close_within(LEASE * 10).await;
     Ok(())
 }

@@ -117,9 +117,13 @@ async fn close_ends_holds_and_waits_of_every_kind() {
         let waiter = fixture.kind.handle(&fixture.one, "b");
         let waiter = tokio::spawn(async move { waiter.acquire().await.map(drop) });
         fixture.inspector.wait_for_queue_len(&fixture.kind.queue_name("b"), 1).await;
-        fixture.one.close_within(TIMEOUT).await;
+        let rival = fixture.rival().no_wait();
+        let holder = async move {
+            assert_eq!(hold.lost().await, LostReason::Closed);
+            assert!(rival.acquire().await.is_err_and(|error| error.kind() == ErrorKind::Busy));
+        };
+        tokio::join!(fixture.one.close_within(TIMEOUT), holder);
         assert_eq!(waiter.await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
-        assert_eq!(hold.lost().await, LostReason::Closed);
         // The hold was released and not left to expire after 30 s.
         assert!(fixture.rival().no_wait().acquire().await.is_ok());
         assert_eq!(fixture.handle().acquire().await.unwrap_err().kind(), ErrorKind::Closed);

@@ -43,7 +43,8 @@ async fn close_leaves_no_subscription_connection_or_task() {
             assert!(!matches!(result, Ok(Some(_))), "{polls}");
         }
         assert_eq!(inspector.channels().await.len(), 1, "one channel for all locks");
-        closing.close_within(TIMEOUT).await;
+        let holder = async move { assert_eq!(guard.lost().await, LostReason::Closed) };
+        tokio::join!(closing.close_within(TIMEOUT), holder);
         // The socket is closed, but the server may take a moment to notice.
         eventually("the client's channel is closed", TIMEOUT, async || inspector.channels().await.is_empty())
             .await;
@@ -54,13 +55,11 @@ async fn close_leaves_no_subscription_connection_or_task() {
         for error in waiters.join_all().await {
             assert_eq!(error.kind(), ErrorKind::Closed, "{error}");
         }
-        assert_eq!(guard.lost().await, LostReason::Closed);
         assert_eq!(inspector.queued("b").await, 0, "the waiters left the queue");
         assert_eq!(inspector.holder("a").await, None, "the client released its holds");
         until_tasks_at_most(tasks).await;
         let error = closing.lock("a").unwrap().acquire().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Closed, "{error}");
-        drop(guard);
     }
     assert!(other_guard.is_held());
 }

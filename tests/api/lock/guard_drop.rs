@@ -178,6 +178,7 @@ async fn dropping_the_last_handle_releases_and_stops_the_tasks() {
         let client = client(&server).await;
         let guard = acquire_a(&client).await;
         if closes {
+            drop(guard);
             client.close_within(TIMEOUT).await;
         } else {
             drop((client, guard));

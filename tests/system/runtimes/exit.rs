@@ -44,6 +44,10 @@ fn program() {
                 });
             }
         }),
+        "dropped-work" => runtime.block_on(async {
+            let work = hold("a").await.run(|_| pending::<()>());
+            assert!(tokio::time::timeout(ms(10), work).await.is_err());
+        }),
         "later-runtime" => {
             drop(runtime);
             new_runtime().block_on(async { drop(hold("a").await) });
@@ -107,6 +111,11 @@ async fn a_guard_dropped_outside_the_runtime_is_released() {
 #[tokio::test]
 async fn guards_in_spawned_tasks_are_released() {
     assert_exit_releases("tasks").await;
+}
+
+#[tokio::test]
+async fn the_delayed_release_of_dropped_work_is_sent() {
+    assert_exit_releases("dropped-work").await;
 }
 
 #[tokio::test]

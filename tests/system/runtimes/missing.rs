@@ -52,6 +52,7 @@ async fn an_acquisition_fails_as_invalid_but_reentry_works() -> Result<(), Error
         assert_eq!(block_on(guard.scope(lock.acquire()))?.token(), guard.token());
         let first = lock.run(async |_| pending::<()>().await);
         assert_refused(guard.scope(try_join(first, lock.run(async |_| ()))));
+        drop(guard);
         leasehold::blocking::Client::from(client).close_within(SOON);
         assert_eq!(block_on(lock.inspect()).unwrap_err().kind(), ErrorKind::Closed);
         Ok(())
@@ -79,8 +80,11 @@ async fn reads_fail_as_invalid() {
 async fn closing_releases_the_locks() -> Result<(), Error> {
     let server = Server::start().await;
     let closing = client(&server).await;
-    let _guard = acquire_free(&closing.lock("a")?).await;
-    std::thread::spawn(move || block_on(closing.close_within(SOON))).join().unwrap();
+    let guard = acquire_free(&closing.lock("a")?).await;
+    let holder = async move { guard.lost().await };
+    std::thread::spawn(move || block_on(async { tokio::join!(closing.close_within(SOON), holder) }))
+        .join()
+        .unwrap();
     drop(client(&server).await.lock("a")?.no_wait().acquire().await?);
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! Blocked, idle and missing runtimes, the background thread, and the exit of a process.
 
 mod blocked;
+mod blocked_log;
 mod exit;
 mod missing;
 mod threads;

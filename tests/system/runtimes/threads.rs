@@ -1,4 +1,4 @@
-//! The background thread. The test has its own process, because it counts threads.
+//! The background thread and its backstop. The test has its own process, because it counts threads.
 #![cfg(target_os = "linux")]
 
 use leasehold_testkit::{Direction, Relay, Server, eventually};
@@ -17,7 +17,7 @@ async fn until_threads(count: usize) {
 }
 
 #[tokio::test]
-async fn one_thread_serves_all_clients_and_ends_after_the_last_release() {
+async fn two_threads_serve_all_clients_and_end_after_the_last_release() {
     own_process!();
     let server = Server::dedicated().await;
     let relay = Relay::to(&server);
@@ -33,13 +33,13 @@ async fn one_thread_serves_all_clients_and_ends_after_the_last_release() {
         }
         let distant = builder_via(&relay, &server).command_timeout(SOON);
         guards.push(acquire_free(&distant.connect().await.unwrap().lock("distant").unwrap()).await);
-        until_threads(1).await;
+        until_threads(2).await;
 
         relay.pause(Direction::ToServer);
         drop(guards);
         let mut inspector = Inspector::on(&server).await;
         eventually("one release is pending", SOON, async || inspector.leftovers().await.len() == 1).await;
-        until_threads(1).await;
+        until_threads(2).await;
         relay.resume();
         inspector.wait_until_clean(SOON).await;
         until_threads(0).await;

@@ -81,9 +81,8 @@ async fn closing_ends_waits_and_frees_holds() {
         async move { lock.acquire().await }
     });
     wait_for_waiters(&one.lock("a").unwrap(), 1, SOON).await;
-    two.close_within(SOON).await;
+    tokio::join!(two.close_within(SOON), async move { assert_eq!(held.lost().await, LostReason::Closed) });
     assert_eq!(waiter.await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
-    assert_eq!(held.release().await.unwrap(), Outcome::Lost(LostReason::Closed));
     assert_eq!(two.lock("b").unwrap().no_wait().acquire().await.unwrap_err().kind(), ErrorKind::Closed);
     wait_for_waiters(&one.lock("a").unwrap(), 0, SOON).await;
     assert!(!one.lock("held").unwrap().no_wait().acquire().await.is_busy());

@@ -14,9 +14,9 @@ use leasehold_testkit::Server;
 use leasehold_tests::log::Log;
 use leasehold_tests::{client, ms};
 use tokio::sync::oneshot;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::{SECOND, client_and_rival};
+use super::{SECOND, client_and_rival, seconds_to_acquire};
 
 /// Work that publishes its cancellation token and never ends.
 async fn hang(token: &OnceLock<CancellationToken>, held: Held) -> Result<(), String> {
@@ -26,7 +26,7 @@ async fn hang(token: &OnceLock<CancellationToken>, held: Held) -> Result<(), Str
 
 type Call = for<'a> fn(&'a Client, &'a OnceLock<CancellationToken>) -> LocalBoxFuture<'a, ()>;
 
-/// Each call that runs work under the lock `a`, and whether dropping it is a likely mistake.
+/// Each call that runs work under the lock `a`, and whether dropping it is a likely mistake, which delays the release.
 fn calls() -> [(&'static str, Call, bool); 5] {
     let run: Call = |client, token| {
         async { drop(client.lock("a").unwrap().run(|held| hang(token, held)).await) }.boxed_local()
@@ -66,9 +66,33 @@ async fn dropped_call_cancels_the_token_and_releases_the_lock() {
         assert!(timeout(SECOND * 5, call(&client, &token)).await.is_err());
         // No other task has run since the drop, so the release has not been sent yet.
         assert!(token.get().unwrap().is_cancelled(), "{name}");
-        drop(rival.max_wait(SECOND).acquire().await.unwrap());
+        assert_eq!(seconds_to_acquire(&rival).await, u64::from(is_reported), "{name}");
         assert_eq!(log.containing("`run_spawned`").len(), usize::from(is_reported), "{name}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropped_call_keeps_a_permit_or_a_share_for_a_second() {
+    let store = Store::new();
+    let (client, rival) = (store.client(), store.client());
+    let permit = client.semaphore("pool", 1).unwrap();
+    assert!(timeout(SECOND, permit.run(|_| pending::<()>())).await.is_err());
+    let started = Instant::now();
+    drop(rival.semaphore("pool", 1).unwrap().acquire().await.unwrap());
+    assert_eq!(started.elapsed().as_secs(), 1);
+
+    let share = client.rw_lock("schema").unwrap().read().await.unwrap();
+    assert!(timeout(SECOND, share.run(|_| pending::<()>())).await.is_err());
+    let started = Instant::now();
+    drop(rival.rw_lock("schema").unwrap().write().await.unwrap());
+    assert_eq!(started.elapsed().as_secs(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn closing_does_not_shorten_the_delay_after_a_dropped_call() {
+    let (client, rival) = client_and_rival();
+    assert!(timeout(SECOND, client.lock("a").unwrap().run(|_| pending::<()>())).await.is_err());
+    assert_eq!(tokio::join!(client.close_within(SECOND * 5), seconds_to_acquire(&rival)).1, 1);
 }
 
 #[tokio::test]
@@ -133,12 +157,14 @@ async fn finished_work_and_cancelled_waits_cancel_and_log_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn panic_cancels_the_token_without_the_warning() {
+async fn panic_cancels_the_token_without_the_warning_or_a_delay() {
     let log = Log::capture();
-    let guard = Store::new().client().lock("a").unwrap().acquire().await.unwrap();
+    let (client, rival) = client_and_rival();
+    let guard = client.lock("a").unwrap().acquire().await.unwrap();
     let token = guard.cancellation_token();
     assert!(tokio::spawn(guard.run(async |_| panic!("out of stock"))).await.is_err());
     assert!(token.is_cancelled());
+    assert_eq!(seconds_to_acquire(&rival).await, 0);
     assert_eq!(log.containing("`run_spawned`"), [""; 0]);
 }
 

@@ -31,6 +31,7 @@ async fn spawned_work_finishes_while_waits_and_plain_guards_end_at_once() {
         assert_eq!(lock.acquire().await.unwrap_err().kind(), ErrorKind::Closed);
         assert_eq!(plain.lost().await, LostReason::Closed);
         assert_eq!(started.elapsed().as_secs(), 1);
+        drop(plain);
     };
     let close = async {
         sleep(SECOND).await;
@@ -154,7 +155,7 @@ async fn further_lock_of_work_that_outlasts_the_limit_is_left_to_expire() {
     assert!(timeout(SECOND, client.lock("order").unwrap().run_spawned(work)).await.is_err());
     client.close_within(SECOND).await;
     assert!(seconds_to_acquire(&rival).await >= (LEASE * 2 / 3).as_secs());
-    assert_eq!(log.containing("work was still executing").len(), 2);
+    assert_eq!(log.containing("locks=2").len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -171,7 +172,41 @@ async fn lock_of_work_that_outlasts_the_limit_is_left_to_expire() {
     assert_eq!(result.unwrap_err().lost_reason(), Some(LostReason::Closed));
     assert_eq!(started.elapsed().as_secs(), 5);
     assert!(seconds_to_acquire(&rival).await >= (LEASE * 2 / 3).as_secs());
-    assert_eq!(log.containing("work was still executing").len(), 1);
+    assert_eq!(log.containing("guards or work still used locks").len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn guard_keeps_its_lock_until_it_is_released_or_dropped() {
+    for is_released in [false, true] {
+        let (client, rival) = client_and_rival();
+        let guard = client.lock("a").unwrap().acquire().await.unwrap();
+        let holder = async {
+            assert_eq!(timeout(ms(1), guard.lost()).await, Ok(LostReason::Closed));
+            // The client must keep renewing.
+            sleep(LEASE * 2).await;
+            if is_released {
+                assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Closed));
+            } else {
+                drop(guard);
+            }
+        };
+        let started = Instant::now();
+        assert_eq!(tokio::join!(client.close_within(HOUR), holder, seconds_to_acquire(&rival)).2, 60);
+        assert_eq!(started.elapsed().as_secs(), 60);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn locks_of_guards_that_outlast_the_limit_are_left_to_expire_with_one_warning() {
+    let log = Log::capture();
+    let (client, rival) = client_and_rival();
+    let guards = client.all(["a", "b", "c", "d", "e"]).unwrap().acquire().await.unwrap();
+    client.close_within(SECOND).await;
+    drop(guards);
+    assert_eq!(seconds_to_acquire(&rival).await, 29);
+    let lines = log.containing("closing timed out");
+    let names = r#"locks=5 examples=["a", "b", "c"]"#;
+    assert!(matches!(&lines[..], [line] if line.contains(names)), "{lines:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -212,8 +247,8 @@ async fn cancelled_close_still_releases_the_lock_when_the_work_ends() {
     settle().await;
     assert!(timeout(ms(1_999), client.close_within(HOUR)).await.is_err());
     assert!(guard.is_held());
-    assert_eq!(seconds_to_acquire(&rival).await, 8);
-    assert_eq!(guard.lost().await, LostReason::Closed);
+    let holder = async move { guard.lost().await };
+    assert_eq!(tokio::join!(seconds_to_acquire(&rival), holder), (8, LostReason::Closed));
 }
 
 #[tokio::test]

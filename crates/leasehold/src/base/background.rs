@@ -12,6 +12,7 @@ use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
+use super::backstop::Backstop;
 use super::clock::Clock;
 use super::executor::Executor;
 use super::subscriber::Subscriber;
@@ -31,6 +32,8 @@ struct Thread {
     executor: Arc<dyn Executor>,
     /// A forked child inherits this value but not the thread.
     process_id: Option<u32>,
+    /// `None` if the tasks run on the caller's runtime.
+    backstop: Option<Arc<Backstop>>,
     /// Dropping the sender stops the thread.
     _stop: oneshot::Sender<()>,
 }
@@ -63,7 +66,10 @@ impl Background {
     /// Returns a handle that runs its tasks on `executor` instead of the thread.
     #[cfg(feature = "memory")]
     pub(crate) fn on(executor: Arc<dyn Executor>, clock: Clock) -> Self {
-        Self::new(Arc::new(Thread { executor, process_id: None, _stop: oneshot::channel().0 }), clock)
+        Self::new(
+            Arc::new(Thread { executor, process_id: None, backstop: None, _stop: oneshot::channel().0 }),
+            clock,
+        )
     }
 
     fn new(thread: Arc<Thread>, clock: Clock) -> Self {
@@ -73,6 +79,11 @@ impl Background {
     /// Returns the process in which the thread runs, or `None` if the tasks run on the caller's runtime.
     pub(crate) fn process_id(&self) -> Option<u32> {
         self.thread.process_id
+    }
+
+    /// Returns the thread that takes over while this one is blocked. It reads only the machine's clock.
+    pub(crate) fn backstop(&self) -> Option<&Arc<Backstop>> {
+        self.thread.backstop.as_ref().filter(|_| matches!(self.clock, Clock::System))
     }
 
     pub(crate) fn clock(&self) -> &Clock {
@@ -141,6 +152,7 @@ impl Thread {
             }
         })?;
         let runtime = runtime.recv().map_err(io::Error::other)??;
-        Ok(Self { executor: Arc::new(runtime), process_id: Some(std::process::id()), _stop: stop })
+        let backstop = Some(Arc::new(Backstop::spawn()?));
+        Ok(Self { executor: Arc::new(runtime), process_id: Some(std::process::id()), backstop, _stop: stop })
     }
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod background;
 pub(crate) mod backoff;
+pub(crate) mod backstop;
 pub(crate) mod clock;
 mod executor;
 pub(crate) mod glob;

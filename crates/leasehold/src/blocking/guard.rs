@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::call::block_on;
-use crate::engine::{Driver, IfAbandoned, SHUTDOWN_WAIT};
+use crate::engine::{Delayed, Driver, IfAbandoned, SHUTDOWN_WAIT};
 use crate::guard::fencing::impl_holding;
 use crate::guard::scope::Scope;
 use crate::guard::work::Executing;
@@ -233,7 +233,7 @@ pub(super) struct AwaitRelease(pub(super) Arc<Driver>);
 impl Drop for AwaitRelease {
     fn drop(&mut self) {
         if !self.0.context.is_forked() {
-            self.0.context.releases.block_until_attempted(SHUTDOWN_WAIT);
+            self.0.context.releases.block_until_attempted(SHUTDOWN_WAIT, Delayed::Ignore);
         }
     }
 }

@@ -116,14 +116,16 @@ impl Client {
     /// Cancels all waits, ends all holds and disconnects, taking at most `within`. This closes every clone.
     ///
     /// Except in spawned work, waits fail at once with [`ErrorKind::Closed`](crate::ErrorKind::Closed). A lock is never
-    /// released while its work is executing, and the client renews it until then:
+    /// released while its work is executing or it has a guard, and the client renews it until then:
     ///
     /// | The hold belongs to | What happens | The lock is released |
     /// |---|---|---|
-    /// | A guard without work | The hold is lost with [`LostReason::Closed`](crate::LostReason::Closed). | At once |
+    /// | A guard without work | The hold is lost with [`LostReason::Closed`](crate::LostReason::Closed). | When its last guard is gone |
     /// | `run`, `once`, [`Held::timeout`](crate::Held::timeout), an election or a scheduler | The hold is lost, which drops the work at its next await. | When the work has been dropped |
     /// | Their blocking forms | The hold is lost, so `is_held` returns `false`. | When the work has returned |
     /// | [`run_spawned`](Lock::run_spawned) | The work continues. | When the work has finished |
+    ///
+    /// **Release your own guards before this call,** or it waits for them until the limit.
     ///
     /// Spawned work can use the client as before. It keeps the locks that it has acquired and those of its
     /// [scope](crate::Held::scope), and it can acquire more. That does not extend to a task or thread that it starts

@@ -12,10 +12,11 @@ use uuid::Uuid;
 
 use super::shutdown::ShutdownHooks;
 use super::state::{
-    CleanupQueue, Crowds, HoldEnding, Lateness, PendingReleases, ReleaseJob, ReleaseKind, ReportedOutage,
-    SpawnedTasks, Table, UnservedCall, Watches,
+    CleanupQueue, Crowds, HoldEnding, Lateness, PendingReleases, ReleaseDelays, ReleaseJob, ReleaseKind,
+    ReportedOutage, SpawnedTasks, Table, UnservedCall, Watches,
 };
 use crate::backend::api::{Admit, Backend, BackendError, Priority};
+use crate::base::backstop::Backstop;
 use crate::base::warning_limit::{BurstLimit, WarningLimit};
 use crate::base::{Arrival, Background, Backoff, Clock, Keys, Moment, OwnerId, Rng};
 use crate::types::{Error, ErrorKind, Phase};
@@ -52,6 +53,8 @@ pub(crate) struct Context {
     pub(super) hooks: Arc<ShutdownHooks>,
     /// Wakes the renewal task when work becomes due earlier than it planned to wake.
     pub(super) wake_renewal: Notify,
+    /// Ends expired holds while the renewal task cannot run.
+    pub(super) backstop: Option<Arc<Backstop>>,
     /// Wakes the recheck task when a timer is set earlier than it planned to wake, or waiters must rejoin a queue.
     pub(super) wake_recheck: Notify,
     /// Wakes the watch task when a lock must be read or untracked.
@@ -66,6 +69,7 @@ pub(crate) struct Context {
     pub(super) lateness: Mutex<Lateness>,
     /// Limits how often the client warns that a call was dropped while the user's code ran under its hold.
     pub(super) abandoned_work: Mutex<WarningLimit>,
+    pub(super) release_delays: Mutex<ReleaseDelays>,
     /// Limits how often the client warns that work continues beside the spawned work that it has started.
     pub(super) detached_work: Mutex<WarningLimit>,
     /// Limits how often the client warns that it has given up a background release.
@@ -79,6 +83,8 @@ pub(crate) struct Context {
     /// Limits how often the client warns that a renewal has failed.
     pub(super) holds_at_risk: Mutex<BurstLimit>,
     /// The mutex does not poison. A panic during an update can affect one owner, but must not stop all others.
+    ///
+    /// Nothing may log while it is locked, because the backstop needs it while the log's writer blocks.
     table: Arc<Mutex<Table>>,
     /// The counter that makes each of this client's owner IDs unique.
     next_owner: AtomicU64,
@@ -110,6 +116,7 @@ impl Context {
             rng: Rng::new(client_id.as_u64_pair().1),
             cleanup: CleanupQueue::new(jobs),
             wake_renewal: Notify::new(),
+            backstop: background.backstop().cloned(),
             wake_recheck: Notify::new(),
             wake_watch: Notify::new(),
             wake_share_check: Notify::new(),
@@ -117,6 +124,7 @@ impl Context {
             watches: Mutex::default(),
             lateness: Mutex::default(),
             abandoned_work: Mutex::default(),
+            release_delays: Mutex::default(),
             detached_work: Mutex::default(),
             failed_releases: Mutex::default(),
             outage_retries: Mutex::default(),
@@ -213,6 +221,9 @@ impl Context {
 
     /// Records a call that has ended without a hold. This can log, so neither the table nor a crowd may be locked.
     pub(super) fn note_unserved(&self, call: UnservedCall<'_>) {
+        if call.unserved.is_dropped() {
+            self.release_delays.lock().note_dropped_wait(&call.spec.keys, self.now());
+        }
         self.crowds.note_unserved(call, self.backend.status(&call.spec.keys).overloaded_at, self.now());
     }
 
@@ -228,6 +239,7 @@ impl Context {
         job.pending = job.pending.or_else(|| match job.kind {
             // A withdrawal never ends a hold, and the other is delayed on purpose.
             ReleaseKind::Withdrawal | ReleaseKind::Hold { end: HoldEnding::LostMajority { .. }, .. } => None,
+            ReleaseKind::Hold { .. } if job.not_before.is_some() => Some(self.releases.register_delayed()),
             ReleaseKind::Departure { .. } => Some(self.releases.register_departure(&job.keys)),
             ReleaseKind::Hold { .. } => Some(self.releases.register(&job.keys)),
         });

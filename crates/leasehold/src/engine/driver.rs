@@ -13,14 +13,18 @@ use tracing::{debug, warn};
 use uuid::Uuid;
 
 use super::context::{Context, Settings};
-use super::events::{push, waitlist, work};
+use super::events::{loss, push, waitlist, work};
 use super::state::{Lifecycle, Record};
 use super::tasks::{cleanup, delegates, leader_value, recheck, renewal, watch};
 use crate::backend::api::{Backend, PushHandler};
-use crate::base::{Background, metrics, panic};
+use crate::base::backstop::Check;
+use crate::base::{Background, Moment, metrics, panic};
 
 /// The pause before a task restarts after a panic, so that a repeated panic does not become a busy loop.
 const RESTART_DELAY: Duration = Duration::from_millis(50);
+
+/// The most locks that the warning about a timeout of closing names.
+const NAMED_LOCKS: usize = 3;
 
 /// Owns a client's tasks. When the last handle drops it, the tasks finish the pending releases and end.
 pub(crate) struct Driver {
@@ -87,7 +91,11 @@ impl Driver {
             }),
         ];
         let abort_handles = tasks.iter().map(JoinHandle::abort_handle).collect();
-        Arc::new(Self { context, background, stop, abort_handles, tasks: Mutex::new(tasks) })
+        let driver = Arc::new(Self { context, background, stop, abort_handles, tasks: Mutex::new(tasks) });
+        if let Some(backstop) = &driver.context.backstop {
+            backstop.register(Arc::downgrade(&driver) as _);
+        }
+        driver
     }
 
     /// Starts the task that checks after each `interval` that the server still has the value that an election's leader
@@ -120,6 +128,22 @@ impl Driver {
         // The aborted cleanup task will not finish the queued releases, so a concurrent `close` must stop waiting.
         self.context.cleanup.abandon();
         self.context.backend.close(Duration::ZERO).await;
+    }
+}
+
+impl Check for Driver {
+    /// Ends the holds that have expired unnoticed by the renewal task. The background thread reports them when it can.
+    fn check(&self, now: Moment) -> Moment {
+        let (overdue, next_check) = self.context.table().overdue_holds(now);
+        for record in overdue {
+            if let Some(reason) = record.expired(now)
+                && loss::end_as_lost(&self.context, &record, reason)
+            {
+                let context = self.context.clone();
+                self.background.spawn(async move { loss::report(&context, &record, reason, now) });
+            }
+        }
+        next_check
     }
 }
 
@@ -182,18 +206,18 @@ async fn close_in_runtime(driver: &Driver, within: Duration) {
         context.spawned.finished().await;
 
         end_holds(context, Lifecycle::Closed);
-        // `end_holds` has counted each hold's release as unfinished, even if it must wait for work. So this also waits
-        // for that work, while the holds are still renewed.
+        // `end_holds` has counted each hold's release as unfinished, even if it must wait for work or a guard. So this
+        // also waits for those, while the holds are still renewed.
         context.cleanup.idle().await;
         driver.stop().await;
     };
     if tokio::time::timeout(within, graceful).await.is_err() {
-        warn!(?within, "closing timed out; locks that were not released will expire with their leases");
         cancel_waits(context, Lifecycle::Closed);
         // The time may have run out before `graceful` reached the holds. Those of spawned work are left to expire.
         end_holds(context, Lifecycle::Draining);
-        leave_unfinished_work(context);
+        let left = leave_to_expire(context);
         driver.abort().await;
+        warn_of_timeout(within, &left);
     }
 }
 
@@ -217,7 +241,7 @@ fn cancel_waits(context: &Context, lifecycle: Lifecycle) -> usize {
     owners.len()
 }
 
-/// Ends each hold that `lifecycle` does not admit, as soon as no work executes under it. Returns their number.
+/// Ends each hold that `lifecycle` does not admit, as soon as no work and no guard relies on it. Returns their number.
 fn end_holds(context: &Context, lifecycle: Lifecycle) -> usize {
     let mut records = context.table().held_records();
     records.retain(|record| !lifecycle.admits(record.is_from_spawned_work));
@@ -227,17 +251,28 @@ fn end_holds(context: &Context, lifecycle: Lifecycle) -> usize {
     records.len()
 }
 
-/// Ends the holds whose work has outlasted the time for closing. Their locks are left to expire, because a release
-/// would let the next holder start while that work is still running.
-fn leave_unfinished_work(context: &Context) {
-    let records = context.table().held_records();
-    for record in &records {
-        // This returns `false` if the hold has ended in the meantime.
-        if work::leave_to_expire(context, record) {
-            warn!(
-                lock = record.keys.name(),
-                "work was still executing when closing timed out, so its lock stays taken until its lease expires"
-            );
-        }
+/// Ends the holds whose work or guards have outlasted the time for closing, and returns them. Their locks are left to
+/// expire, because a release would let the next holder start while the current one may still be working.
+fn leave_to_expire(context: &Context) -> Vec<Arc<Record>> {
+    let mut records = context.table().held_records();
+    // This returns `false` if the hold has ended in the meantime.
+    records.retain(|record| work::leave_to_expire(context, record));
+    records
+}
+
+fn warn_of_timeout(within: Duration, left: &[Arc<Record>]) {
+    if left.is_empty() {
+        return warn!(
+            ?within,
+            "closing timed out; locks that were not released will expire with their leases"
+        );
     }
+    let examples: Vec<_> = left.iter().take(NAMED_LOCKS).map(|record| record.keys.name()).collect();
+    warn!(
+        ?within,
+        locks = left.len(),
+        ?examples,
+        "closing timed out while guards or work still used locks, which stay taken until their leases expire; release \
+         your guards before you close the client"
+    );
 }

@@ -42,5 +42,7 @@ pub(crate) use ops::time_limit::{Patience, TimeLimit};
 pub(crate) use ops::watch::{Watcher, observe};
 #[cfg(feature = "blocking")]
 pub(crate) use shutdown::SHUTDOWN_WAIT;
+#[cfg(feature = "blocking")]
+pub(crate) use state::Delayed;
 pub(crate) use state::{IfAbandoned, Nesting, Record, RunningAttempt, SpawnedTasks, Spec, WorkKind};
 pub(crate) use tasks::leader_value::LeaderValue;

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::runtime::{Handle, Id};
 use tokio_util::sync::CancellationToken;
 
-use super::state::{PendingReleases, Table};
+use super::state::{Delayed, PendingReleases, Table};
 use crate::base::{Background, Clock};
 
 /// The longest time that releases delay the shutdown of one runtime, for all clients together.
@@ -96,10 +96,13 @@ impl Drop for Hook {
         };
         // A runtime drops its tasks one by one. Each guard in them installs a new hook, which waits a round trip for
         // that guard's release, so many guards could use up the time. While holds remain, the hooks therefore use only
-        // half of it. The other half lets the last guard's hook wait for all remaining releases at once.
-        let limit = if hooks.table.lock().holders.is_empty() { SHUTDOWN_WAIT } else { SHUTDOWN_WAIT / 2 };
+        // half of it. The other half lets the last guard's hook wait for all remaining releases at once. Only that hook
+        // waits for delayed releases, so that all their delays overlap.
+        let has_holds = !hooks.table.lock().holders.is_empty();
+        let (limit, delayed) =
+            if has_holds { (SHUTDOWN_WAIT / 2, Delayed::Ignore) } else { (SHUTDOWN_WAIT, Delayed::Await) };
         let started = Instant::now();
-        hooks.releases.block_until_attempted(limit.saturating_sub(waited));
+        hooks.releases.block_until_attempted(limit.saturating_sub(waited), delayed);
         SHUTTING_DOWN.set(Some((self.runtime, waited + started.elapsed())));
     }
 }

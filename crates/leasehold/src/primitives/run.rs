@@ -41,9 +41,13 @@ impl Lock {
     ///
     /// # Cancel safety
     ///
-    /// Cancelling drops `work`, cancels its [`cancellation_token`](Held::cancellation_token), and releases the lock in
-    /// the background. **A write that `work` has already sent can then arrive after the next holder has started.** The
-    /// client counts such calls in the metric `leasehold_abandoned_work_total`, and logs a warning at most once a minute.
+    /// Cancelling drops `work`, cancels its [`cancellation_token`](Held::cancellation_token), and releases the lock 1 s
+    /// later, so that a write which `work` has already sent can arrive first. **A slower write can arrive after the next holder
+    /// has started.** The client counts such calls in the metric `leasehold_abandoned_work_total`, and logs a warning at most
+    /// once a minute.
+    ///
+    /// To keep an overloaded lock working, the client releases it at once if, in the last 30 to 60 s, three waits for it were
+    /// dropped. Among the calls that had to wait for the lock, it also delays only one release in that time.
     ///
     /// If the call has re-entered a hold, that hold continues. Other work shares its token, which is therefore cancelled only
     /// when the hold ends, before the release is sent. To stop the threads of a nested call sooner, give them the token's

@@ -16,8 +16,7 @@ async fn one_code_path_serves_a_client_and_a_quorum() {
         let rival = blocking::AnyClient::from(client.clone()).lock(name).unwrap();
         let attempt = tokio::task::spawn_blocking(move || rival.no_wait().run(|_| ())).await.unwrap();
         assert!(attempt.is_busy());
-        client.close_within(SOON).await;
-        assert!(!guard.is_held());
+        tokio::join!(client.close_within(SOON), async move { guard.lost().await });
         assert_eq!(client.lock(name).unwrap().acquire().await.unwrap_err().kind(), ErrorKind::Closed);
     }
 }

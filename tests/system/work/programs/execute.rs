@@ -69,7 +69,8 @@ pub(super) async fn execute(calls: Vec<Arc<Call>>, reentry: Reentry, rng: Rng) -
     settle().await;
 
     for name in LOCKS {
-        if let Err(error) = rival.lock(name).unwrap().no_wait().acquire().await {
+        // The release after dropped work is delayed by a second.
+        if let Err(error) = rival.lock(name).unwrap().max_wait(SECOND).acquire().await {
             history.violate(format!("{name} is not free at the end: {error}"));
         }
     }

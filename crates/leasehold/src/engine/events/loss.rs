@@ -3,7 +3,7 @@
 use tracing::{info, warn};
 
 use crate::backend::api::Found;
-use crate::base::{HoldState, LostReason, metrics};
+use crate::base::{HoldState, LostReason, Moment, metrics};
 use crate::engine::context::Context;
 use crate::engine::state::{HoldEnding, Record, ReleaseJob};
 use crate::types::Error;
@@ -13,13 +13,21 @@ use crate::types::Error;
 /// The release is needed because a late renewal could keep the lock taken for another lease. This function needs no
 /// runtime, since any thread may notice that a deadline has passed.
 pub(crate) fn lose(context: &Context, record: &Record, reason: LostReason) {
+    // The report comes last, because a tracing subscriber may panic or block.
+    if end_as_lost(context, record, reason) {
+        report(context, record, reason, context.now());
+    }
+}
+
+/// Does the part of [`lose`] that logs nothing. Returns `false` if the hold had already ended.
+pub(crate) fn end_as_lost(context: &Context, record: &Record, reason: LostReason) -> bool {
     // A caller may react to the loss by acquiring the lock again, and could then find it taken by the lost hold.
     // Registering the release before the loss is visible makes that acquisition wait for the release.
     let pending = context.releases.register(&record.keys);
     // A renewal, a push message, a guard and a release can all end the hold at the same time. Only the first of them
     // continues.
     if !record.mark_lost(reason) {
-        return;
+        return false;
     }
     // Stops the renewals, and makes the client ignore messages about this owner until the release has ended.
     context.table().begin_release(record.owner.count);
@@ -34,9 +42,13 @@ pub(crate) fn lose(context: &Context, record: &Record, reason: LostReason) {
         ReleaseJob { pending: Some(pending), ..ReleaseJob::for_hold(record, HoldEnding::Reported) }
     };
     context.queue_release(job);
-    // This comes last, because a tracing subscriber may panic.
+    true
+}
+
+/// Counts and logs a loss that happened at `lost_at`.
+pub(crate) fn report(context: &Context, record: &Record, reason: LostReason, lost_at: Moment) {
     metrics::lost(&record.class, reason);
-    let held_for = context.now().since(record.acquired_at);
+    let held_for = lost_at.since(record.acquired_at);
     let lock = record.keys.name();
     // A leader normally leads until its client is closed. A forked child reports `Closed` too, but has closed nothing.
     let is_end_of_term = record.is_leadership() && reason == LostReason::Closed && !context.is_forked();

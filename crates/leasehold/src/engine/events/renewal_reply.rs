@@ -24,8 +24,13 @@ pub(crate) fn handle(
     let mut changed = Vec::new();
     let mut lost = Vec::new();
     let mut failed = Vec::new();
+    let mut renewed = Vec::new();
+    let is_traced = tracing::enabled!(tracing::Level::TRACE);
     let mut table = context.table();
     for (&owner, result) in owners.iter().zip(results) {
+        if is_traced && matches!(result, Ok(Ownership::Held { .. })) {
+            renewed.extend(table.hold(owner).map(|hold| hold.record.clone()));
+        }
         // `update_hold` skips a hold that has ended, and otherwise reschedules it after the change.
         table.update_hold(owner, |hold| match apply(context, hold, result, sent, now, &mut failed) {
             Ok(false) => {}
@@ -42,6 +47,9 @@ pub(crate) fn handle(
         loss::lose(context, &record, reason);
     }
     // This comes last, because the log's writer may block.
+    for record in renewed {
+        trace!(lock = record.keys.name(), owner = %record.owner, token = record.sequence(), "renewed");
+    }
     for failure in failed {
         failure.log(context, now);
     }
@@ -83,8 +91,6 @@ fn apply(
         // The reason is `Unreachable` if a renewed lease ran out after a failed renewal, and otherwise `Expired`.
         return Err(record.expiry_reason());
     }
-    let lock = record.keys.name();
-    let owner = record.owner;
     // `verify` treats a numbered permit as not held if the server reports another number for its owner.
     match result.map(|ownership| record.verify(ownership)) {
         Ok(Ownership::Held { token, remaining, .. }) => {
@@ -100,7 +106,6 @@ fn apply(
                 // holds that end sooner.
                 schedule.renew_by(sent + TRACKING_DELAY);
             }
-            trace!(lock, %owner, token, ?remaining, "renewed");
             // This returns `true` if the hold was at risk and is now safe again.
             Ok(record.renewed(token, deadline))
         }

@@ -6,7 +6,7 @@ use std::task::Waker;
 use std::time::Duration;
 
 use parking_lot::MutexGuard;
-use tracing::{debug, warn};
+use tracing::{debug, trace, warn};
 
 use crate::backend::api::{AcquireReply, BackendError, Grant, Reply};
 use crate::base::{Keys, Moment, OwnerId};
@@ -27,7 +27,7 @@ pub(crate) fn unlock_and_apply(context: &Context, table: MutexGuard<'_, Table>, 
     table.waitlist.check_invariants();
     // The woken tasks lock the table.
     drop(table);
-    let Effects { wake_recheck, release, wakers, crowd } = effects;
+    let Effects { wake_recheck, release, wakers, crowd, .. } = effects;
     if wake_recheck {
         context.wake_recheck.notify_one();
     }
@@ -73,6 +73,10 @@ pub(crate) fn handle_reply(
 ) {
     let Request { owner, ref spec, first_sent, .. } = *request;
     let keys = &spec.keys;
+    match result {
+        Ok(reply) => trace!(lock = keys.name(), %owner, body = ?reply.body, "acquire reply"),
+        Err(error) => debug!(lock = keys.name(), %owner, fault = %error, "an acquire request failed"),
+    }
     let mut table = context.table();
     let is_pending = table.waitlist.get(owner.count).is_some();
     let is_finished = table.is_finished(owner.count);
@@ -128,7 +132,11 @@ fn handle_grant(context: &Context, grant: &Grant, source: GrantSource) {
     if let Some(pending) = table.waitlist.get(grant.owner.count) {
         let conditions = conditions(context, &pending.spec().keys);
         let effects = table.waitlist.on_grant(grant, source, &conditions);
+        let is_new_grant = effects.is_new_grant;
         unlock_and_apply(context, table, effects);
+        if is_new_grant {
+            debug!(lock = grant.lock, owner = %grant.owner, token = grant.token, "granted");
+        }
     } else if let Some(keys) = orphaned_lock(&table, grant, source) {
         // Replies keep reporting the grant until it is released. `begin_release` makes the client ignore them.
         table.begin_release(grant.owner.count);

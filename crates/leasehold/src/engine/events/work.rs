@@ -10,7 +10,8 @@ use crate::base::{LostReason, metrics, panic};
 use crate::engine::context::Context;
 use crate::engine::state::{Record, Usage, WorkKind};
 
-/// Ends a hold because the client is closing: at once if no work executes under it, and otherwise when that work ends.
+/// Ends a hold because the client is closing: its users see the loss at once, but the lock stays until its work and its
+/// last guard are gone.
 pub(crate) fn close_hold(context: &Context, record: &Record) {
     let mut usage = record.usage();
     // `close` can get here twice for one hold: in concurrent calls, and again when its time limit passes. The release
@@ -33,10 +34,17 @@ pub(crate) fn end_work(context: &Context, record: &Record, kind: WorkKind) {
     }
 }
 
-/// Advances a hold whose client is closing, as far as its remaining work allows.
+/// Records that the last guard of a hold is gone, for which a closing client may be waiting.
+pub(crate) fn end_guards(context: &Context, record: &Record) {
+    if let Some(usage) = record.usage_if_closing() {
+        continue_closing(context, record, usage);
+    }
+}
+
+/// Advances a hold whose client is closing, as far as its remaining work and guards allow.
 ///
 /// While spawned work is running, nothing changes. After that, the hold is reported as lost, which stops all other
-/// work. When no work is left, the hold ends and its release is queued.
+/// work. When no work and no guard is left, the hold ends and its release is queued.
 fn continue_closing(context: &Context, record: &Record, mut usage: MutexGuard<'_, Usage>) {
     if usage.has_spawned_work() {
         return;
@@ -44,14 +52,14 @@ fn continue_closing(context: &Context, record: &Record, mut usage: MutexGuard<'_
     // `usage` is still locked, so work that begins on another thread is either counted below or sees the loss. Users
     // now see the hold as lost, but the client keeps renewing it, so that no other holder starts before the work stops.
     record.mark_closing();
-    let has_work = usage.has_work();
-    // While work remains, the flag makes `end_work` call this function again. Otherwise it is cleared, so that work
-    // that ends later does not finish the release a second time.
-    usage.is_closing = has_work;
+    let is_in_use = usage.has_work() || record.guards() > 0;
+    // While either remains, the flag makes `end_work` and `end_guards` call this function again. Otherwise it is
+    // cleared, so that work that ends later does not finish the release a second time.
+    usage.is_closing = is_in_use;
     // Observers may call into the client and lock `usage`, so it is unlocked before they are notified.
     drop(usage);
     record.publish_end();
-    if !has_work {
+    if !is_in_use {
         // This runs in destructors, and a tracing subscriber may panic.
         panic::contain("close", || loss::lose(context, record, LostReason::Closed));
         // Matches `release_started` in `close_hold`. The release that `lose` has queued is counted separately.
@@ -81,8 +89,8 @@ pub(crate) fn report_abandoned(context: &Context, record: &Record) {
     warn!(
         lock = record.keys.name(),
         calls,
-        "a call was dropped during its work, so the next holder can start while a write of that work is still in \
-         flight. Use `run_spawned` in place of `run`, or call `once` in a spawned task"
+        "a call was dropped during its work, so a slow write of that work can arrive after the next holder has \
+         started. Use `run_spawned` in place of `run`, or call `once` in a spawned task"
     );
 }
 

@@ -21,6 +21,7 @@ const FOREIGN_FIELDS: &str = "other data was written to the lock's key. The hold
 /// over.
 pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcome, Error> {
     let started = context.now();
+    work::end_guards(context, record);
     // The client releases a lost hold in the background, so nothing is sent here.
     if let HoldState::Lost(reason) = loss::hold_state(context, record) {
         return Ok(Outcome::Lost(reason));
@@ -65,6 +66,7 @@ pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcom
 
 /// Queues the release of a hold whose last guard was dropped. Never blocks or panics, and needs no runtime.
 pub(crate) fn release_in_background(context: &Context, record: &Record) {
+    work::end_guards(context, record);
     // Report a loss that has not been noticed yet. That logs an event, and the `tracing` subscriber may panic.
     panic::contain("drop", || loss::hold_state(context, record));
     record.cancel_abandoned_work();
@@ -75,11 +77,16 @@ pub(crate) fn release_in_background(context: &Context, record: &Record) {
         panic::contain("drop", || leave_after_shutdown(context, record));
         return;
     }
-    // The `ReleaseGuard` is dropped at once, which passes the release to the cleanup task.
-    let was_held = ReleaseGuard::begin(context, record).is_some();
     // A hold that had already ended is not released by this drop, so it gets no warning.
-    if was_held && abandoned == Some(IfAbandoned::ReleaseAndWarn) {
-        // Counts the abandoned work and logs a warning.
+    let Some(mut guard) = ReleaseGuard::begin(context, record) else { return };
+    let was_cancelled = abandoned == Some(IfAbandoned::ReleaseAndWarn);
+    if was_cancelled {
+        guard.not_before =
+            context.release_delays.lock().release_time(&record.keys, record.has_waited, context.now());
+    }
+    // This passes the release to the cleanup task.
+    drop(guard);
+    if was_cancelled {
         panic::contain("drop", || work::report_abandoned(context, record));
     }
 }
@@ -194,6 +201,8 @@ struct ReleaseGuard<'a> {
     record: &'a Record,
     /// Decides whether the cleanup task must send a release, and whether a missing hold then counts as lost.
     progress: Progress,
+    /// Delays the cleanup task's release.
+    not_before: Option<Moment>,
 }
 
 /// How far the caller's own release request has got.
@@ -217,7 +226,7 @@ impl<'a> ReleaseGuard<'a> {
         context.table().begin_release(record.owner.count);
         // Wakes the tasks that wait for the end of the hold.
         record.publish_end();
-        Some(Self { context, record, progress: Progress::NotSent })
+        Some(Self { context, record, progress: Progress::NotSent, not_before: None })
     }
 }
 
@@ -234,7 +243,10 @@ impl Drop for ReleaseGuard<'_> {
             } else {
                 HoldEnding::Reported
             };
-            context.queue_release(ReleaseJob::for_hold(record, end));
+            context.queue_release(ReleaseJob {
+                not_before: self.not_before,
+                ..ReleaseJob::for_hold(record, end)
+            });
         }
         // This comes after `queue_release`. Otherwise the count could reach zero in between, and `close` would stop the
         // cleanup task before it has the job.

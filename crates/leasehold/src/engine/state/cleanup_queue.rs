@@ -18,6 +18,8 @@ pub(crate) struct ReleaseJob {
     /// The release leaves a tombstone, because a request of this owner may still arrive.
     pub(crate) tombstone: bool,
     pub(crate) kind: ReleaseKind,
+    /// Set if the hold's work was dropped, and a write of it may still be in flight.
+    pub(crate) not_before: Option<Moment>,
     /// Makes new requests for the lock wait for this release. It is kept until the release is answered or has failed
     /// twice, because the first attempt may have used a dead connection.
     pub(crate) pending: Option<PendingRelease>,
@@ -61,7 +63,7 @@ pub(crate) enum HoldEnding {
 
 impl ReleaseJob {
     pub(crate) fn new(keys: &Keys, owner: OwnerId, kind: ReleaseKind) -> Self {
-        Self { keys: keys.clone(), owner, tombstone: false, kind, pending: None }
+        Self { keys: keys.clone(), owner, tombstone: false, kind, not_before: None, pending: None }
     }
 
     /// Releases a grant or a lease under which no work was done.

@@ -30,6 +30,8 @@ struct State {
     next_id: u64,
     /// The IDs of the releases, of any name, that have not been attempted yet.
     unfinished: BTreeSet<u64>,
+    /// The same for the releases that are delayed on purpose. New requests do not wait for those.
+    delayed: BTreeSet<u64>,
     /// Oldest first. An entry stays until it and all earlier ones of its name have finished. The kind of lock is
     /// ignored, because a hold of one kind also blocks the others.
     by_name: HashMap<Arc<str>, VecDeque<Entry>>,
@@ -47,8 +49,16 @@ struct Entry {
 pub(crate) struct PendingRelease {
     /// The list from which the release removes itself when it is dropped.
     all: Arc<PendingReleases>,
-    name: Arc<str>,
+    /// `None` for a delayed release.
+    name: Option<Arc<str>>,
     id: u64,
+}
+
+/// Whether a wait includes the delayed releases.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Delayed {
+    Await,
+    Ignore,
 }
 
 impl PendingReleases {
@@ -62,6 +72,15 @@ impl PendingReleases {
         self.push(keys, Some(keys.kind()))
     }
 
+    /// Registers a release that only a shutdown waits for.
+    pub(crate) fn register_delayed(self: &Arc<Self>) -> PendingRelease {
+        let mut state = self.state.lock();
+        let id = state.next_id;
+        state.next_id += 1;
+        state.delayed.insert(id);
+        PendingRelease { all: Arc::clone(self), name: None, id }
+    }
+
     fn push(self: &Arc<Self>, keys: &Keys, departure: Option<Kind>) -> PendingRelease {
         let mut state = self.state.lock();
         let id = state.next_id;
@@ -72,7 +91,7 @@ impl PendingReleases {
             departure,
             removed: None,
         });
-        PendingRelease { all: Arc::clone(self), name: keys.shared_name(), id }
+        PendingRelease { all: Arc::clone(self), name: Some(keys.shared_name()), id }
     }
 
     /// Returns a token that is cancelled when the releases now pending for this name have been attempted, or `None`
@@ -95,10 +114,13 @@ impl PendingReleases {
     }
 
     /// Blocks the thread until all releases now pending have been attempted, for at most `limit`.
-    pub(crate) fn block_until_attempted(&self, limit: Duration) {
+    pub(crate) fn block_until_attempted(&self, limit: Duration, delayed: Delayed) {
         let mut state = self.state.lock();
         let end = state.next_id;
-        let pending = |state: &mut State| state.unfinished.first().is_some_and(|oldest| *oldest < end);
+        let has_earlier = |ids: &BTreeSet<u64>| ids.first().is_some_and(|oldest| *oldest < end);
+        let pending = |state: &mut State| {
+            has_earlier(&state.unfinished) || (delayed == Delayed::Await && has_earlier(&state.delayed))
+        };
         self.finished.wait_while_for(&mut state, pending, limit);
     }
 }
@@ -106,16 +128,19 @@ impl PendingReleases {
 impl Drop for PendingRelease {
     fn drop(&mut self) {
         let mut state = self.all.state.lock();
-        let State { unfinished, by_name, .. } = &mut *state;
+        let State { unfinished, delayed, by_name, .. } = &mut *state;
         unfinished.remove(&self.id);
+        delayed.remove(&self.id);
         let mut removed = Vec::new();
-        if let Some(entries) = by_name.get_mut(&self.name) {
+        if let Some(name) = &self.name
+            && let Some(entries) = by_name.get_mut(name)
+        {
             // Requests can finish out of order. A task waits only on the newest entry that concerns it, so an entry
             // must stay until all earlier ones have finished.
             let finished = entries.iter().take_while(|entry| !unfinished.contains(&entry.id)).count();
             removed.extend(entries.drain(..finished).filter_map(|entry| entry.removed));
             if entries.is_empty() {
-                by_name.remove(&self.name);
+                by_name.remove(name);
             }
         }
         // Cancelling a token wakes tasks, so the mutex is unlocked first.

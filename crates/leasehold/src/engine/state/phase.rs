@@ -8,8 +8,8 @@ pub(super) enum Phase {
     Safe,
     /// The latest renewal has failed, so the hold is lost at its deadline unless a retry succeeds.
     AtRisk,
-    /// The client is closing while work executes under the hold. Users see the hold as lost, so that the work stops.
-    /// The client keeps renewing it until the work has stopped.
+    /// The client is closing while work or a guard relies on the hold. Users see the hold as lost, so that the work stops.
+    /// The client keeps renewing it until both are gone.
     Closing,
     Ended(HoldEnd),
 }
@@ -36,7 +36,7 @@ impl Phase {
             // Users have already seen the reason `Closed`, so it replaces any other.
             (Self::Closing, Self::Ended(HoldEnd::Lost(_))) => Self::Ended(HoldEnd::Lost(LostReason::Closed)),
             // A release does not end a closing hold: users have already seen it as lost, and work may still execute
-            // under it. The client marks it as lost, and releases it, when the last work ends.
+            // under it. The client marks it as lost, and releases it, when nothing relies on it.
             (Self::Closing | Self::Ended(_), _) => self,
         }
     }

@@ -1,7 +1,7 @@
 //! The state of one hold, shared by its guards and the background tasks.
 //!
-//! A hold is *live* while the client renews it. It is *closing* while the client closes and work still executes under
-//! it: users then see it as lost, but it stays live until the work has stopped. To *publish* is to tell the observers
+//! A hold is *live* while the client renews it. It is *closing* while the client closes and work or a guard still
+//! relies on it: users then see it as lost, but it stays live until both are gone. To *publish* is to tell the observers
 //! of a change.
 
 use std::num::NonZeroU16;
@@ -35,6 +35,8 @@ pub(crate) struct Record {
     pub(crate) needs_tombstone: bool,
     /// Spawned work has acquired the hold, so a closing client keeps it while it waits for such work.
     pub(crate) is_from_spawned_work: bool,
+    /// The call has found the lock taken before it got this hold.
+    pub(crate) has_waited: bool,
     /// The number of a numbered permit plus one, which takes half the space of an `Option<u16>`.
     number: Option<NonZeroU16>,
     /// The label of the hold's metrics.
@@ -104,6 +106,7 @@ impl Record {
             owner,
             needs_tombstone: false,
             is_from_spawned_work: false,
+            has_waited: false,
             number: None,
             class: spec.class.clone(),
             acquired_at: now,
@@ -415,6 +418,11 @@ impl Record {
     /// Locks the record of the work that executes under this hold.
     pub(crate) fn usage(&self) -> MutexGuard<'_, Usage> {
         self.observers().usage.lock()
+    }
+
+    /// Like [`usage`](Self::usage), but only if the client is closing and has yet to end the hold.
+    pub(crate) fn usage_if_closing(&self) -> Option<MutexGuard<'_, Usage>> {
+        Some(self.observers.get()?.usage.lock()).filter(|usage| usage.is_closing)
     }
 
     /// Waits until the hold ends.

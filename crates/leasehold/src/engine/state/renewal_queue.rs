@@ -62,6 +62,12 @@ impl RenewalQueue {
         self.buckets.values().next().map(|bucket| bucket.earliest)
     }
 
+    /// Returns the owners of every bucket that has a wake-up by `time`.
+    pub(super) fn peek_due(&self, time: Moment) -> impl Iterator<Item = u64> {
+        let buckets = self.buckets.values().take_while(move |bucket| bucket.earliest <= time);
+        buckets.flat_map(|bucket| bucket.owners.iter().copied())
+    }
+
     /// Removes every bucket that has a wake-up by `time`, and returns its owners.
     pub(super) fn take_due(&mut self, time: Moment) -> Vec<u64> {
         let mut owners = Vec::new();

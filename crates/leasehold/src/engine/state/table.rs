@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::holders::{HolderKey, Holders};
 use super::long_hold::CountedAges;
@@ -18,6 +19,9 @@ use crate::backend::api::Renew;
 use crate::base::warning_limit::LockWarningLimit;
 use crate::base::{Clock, LostReason, Moment, metrics};
 use crate::lease::{Schedule, Step};
+
+/// How late the renewal task may be before the backstop looks for expired holds, and how often it then looks.
+const BACKSTOP_DELAY: Duration = Duration::from_millis(10);
 
 pub(crate) enum OwnerState {
     Held(Box<Hold>),
@@ -80,6 +84,8 @@ pub(crate) struct Table {
     pub(crate) long_wait_warnings: LockWarningLimit,
     /// When the renewal task wakes unless it is notified.
     renewal_wakeup: Moment,
+    /// When the backstop checks this table unless it is woken. `None` if it has no plan to.
+    backstop_check: Option<Moment>,
     /// Decides which calls may still add an owner or start a hold.
     pub(crate) lifecycle: Lifecycle,
     clock: Clock,
@@ -206,6 +212,28 @@ impl Table {
         // A planned wake-up that is not in the future has already happened, so it is discarded.
         self.renewal_wakeup = if self.renewal_wakeup > now { next.min(self.renewal_wakeup) } else { next };
         self.renewal_wakeup
+    }
+
+    /// Plans a check by the backstop for a new hold. Returns `true` if the backstop must be woken for that.
+    pub(crate) fn plan_backstop_check(&mut self) -> bool {
+        let Some(next) = self.renewals.next_due().map(|due| due + BACKSTOP_DELAY) else { return false };
+        let is_earlier = self.backstop_check.is_none_or(|planned| next < planned);
+        if is_earlier {
+            self.backstop_check = Some(next);
+        }
+        is_earlier
+    }
+
+    /// Returns the holds that the renewal task should have visited by now, and when the backstop must check again.
+    pub(crate) fn overdue_holds(&mut self, now: Moment) -> (Vec<Arc<Record>>, Moment) {
+        // As in `next_renewal`, a plan is kept even if its hold has ended.
+        if let Some(planned) = self.backstop_check.filter(|planned| *planned > now) {
+            return (Vec::new(), planned);
+        }
+        let overdue =
+            self.renewals.peek_due(now).filter_map(|owner| Some(self.hold(owner)?.record.clone())).collect();
+        self.backstop_check = self.renewals.next_due().map(|due| due.max(now) + BACKSTOP_DELAY);
+        (overdue, self.backstop_check.unwrap_or(Moment::NEVER))
     }
 
     /// Collects the work that is due, including renewals due by `horizon`, and marks its requests as in flight.

@@ -12,7 +12,7 @@ pub(crate) struct Usage {
     pub(super) interruptible: u32,
     /// The number of tasks of `run_spawned` that rely on the hold.
     pub(super) spawned: u32,
-    /// The client is closing, and ends the hold when no work is left.
+    /// The client is closing, and ends the hold when no work and no guard is left.
     pub(crate) is_closing: bool,
     /// Set if work was dropped before it completed. It decides how the hold ends if the last guard is dropped too.
     pub(super) abandoned: Option<IfAbandoned>,
@@ -41,7 +41,7 @@ pub(crate) enum WorkKind {
 pub(crate) enum IfAbandoned {
     /// Release the lock. This is the ordinary way to end a loop, and also applies to work that has panicked.
     Release,
-    /// Release the lock, count the event and log a warning.
+    /// Release the lock after a [delay](super::release_delay), count the event and log a warning.
     ReleaseAndWarn,
     /// Leave the lock to expire. Spawned work is dropped only when its runtime shuts down, and its threads and
     /// requests may still have effects then.

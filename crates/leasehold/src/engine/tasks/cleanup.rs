@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use super::release_attempt::{ActiveJob, Next, attempt, report_failure};
-use crate::base::panic;
+use crate::base::{Moment, panic};
 use crate::engine::context::Context;
 use crate::engine::events::waitlist;
 use crate::engine::state::{Lifecycle, ReleaseJob};
@@ -44,6 +44,7 @@ pub(crate) async fn run(
         while let Some(active) = unsent.next_job(in_flight.len()) {
             in_flight.push(panic::contain_async("cleanup", attempt(active, stop)));
         }
+        let next_delayed = unsent.next_delayed();
         tokio::select! {
             biased;
             Some(result) = in_flight.next() => match result {
@@ -52,6 +53,7 @@ pub(crate) async fn run(
                 // `None` means that the attempt has panicked. The panic was logged, and the job is not retried.
                 Some(Next::Done) | None => {}
             },
+            () = context.clock.sleep_until(next_delayed), if next_delayed != Moment::NEVER => unsent.end_delay(),
             Some(job) = jobs.recv() => unsent.push(context, ActiveJob::new(context, job)),
             () = stop.cancelled(), if !stopping => {
                 // Delegates outlive their calls, and their releases must be queued before the channel closes.
@@ -63,7 +65,7 @@ pub(crate) async fn run(
                 jobs.close();
                 stopping = true;
             }
-            // The channel is closed and empty, and no job is in flight. `unsent` is then empty too, or a job would have
+            // The channel is closed and empty, and no job is in flight or delayed. `unsent` is then empty too, or a job would have
             // started.
             else => return,
         }
@@ -79,22 +81,34 @@ struct Unsent<'a> {
     backlog: VecDeque<ActiveJob<'a>>,
     /// The jobs that wait for a retry or for their server.
     failing: VecDeque<ActiveJob<'a>>,
+    /// The releases that must not be sent yet. All have the same delay, so the first is due first.
+    delayed: VecDeque<ActiveJob<'a>>,
 }
 
 impl<'a> Unsent<'a> {
     /// Adds a new job, or drops it if too many are waiting.
     fn push(&mut self, context: &Context, active: ActiveJob<'a>) {
-        if self.holds.len() + self.backlog.len() + self.failing.len() >= MAX_BACKLOG {
+        if self.holds.len() + self.backlog.len() + self.failing.len() + self.delayed.len() >= MAX_BACKLOG {
             report_failure(
                 context,
                 &active.job,
                 &format_args!("{MAX_BACKLOG} releases are waiting to be sent"),
             );
+        } else if active.job.not_before.is_some() {
+            self.delayed.push_back(active);
         } else if active.job.waits_for_room() {
             self.backlog.push_back(active);
         } else {
             self.holds.push_back(active);
         }
+    }
+
+    fn next_delayed(&self) -> Moment {
+        self.delayed.front().and_then(|active| active.job.not_before).unwrap_or(Moment::NEVER)
+    }
+
+    fn end_delay(&mut self) {
+        self.holds.extend(self.delayed.pop_front());
     }
 
     /// Returns the next job that may start while `in_flight` others are. New jobs start before retries. Once half

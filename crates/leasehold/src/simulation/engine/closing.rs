@@ -69,20 +69,21 @@ fn close_with_holds_and_waiters_logs_no_error_and_leaves_no_task() {
     Rig::run(async |rig| {
         let guards = [rig.hold("a", LEASE).await, rig.hold("b", LEASE).await];
         let waiter = rig.queue(&rig.lock).await;
+        let holder = async {
+            for guard in guards {
+                assert_eq!(guard.lost().await, LostReason::Closed);
+                assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Closed));
+            }
+        };
+        join!(rig.client.close_within(LEASE), holder);
+        assert_eq!(rig.deployment.leftovers(&["a", "b"]), NOTHING);
         // Closing again has no effect.
-        for _ in 0..2 {
-            rig.client.close_within(LEASE).await;
-            assert_eq!(rig.deployment.leftovers(&["a", "b"]), NOTHING);
-        }
+        rig.client.close_within(LEASE).await;
         rig.sent();
         for result in [waiter.await.unwrap(), rig.lock.acquire().await, rig.lock.no_wait().acquire().await] {
             assert_eq!(result.unwrap_err().kind(), ErrorKind::Closed);
         }
         assert_eq!(rig.lock.inspect().await.unwrap_err().kind(), ErrorKind::Closed);
-        for guard in guards {
-            assert_eq!(guard.lost().await, LostReason::Closed);
-            assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Closed));
-        }
         assert_eq!(rig.sent_within(SECOND).await, NOTHING);
         assert_eq!((rig.process.task_count(), Trace::current().count("lock lost")), (0, 2));
     });
@@ -97,14 +98,15 @@ fn close_warns_of_a_lost_hold_unless_it_is_a_leadership() {
         overdue.lost().await;
         assert_eq!(logged(), [0, 1], "a leader warns of any other loss");
 
-        let _guard = rig.hold("a", LEASE).await;
-        let _leadership = election("idle").campaign("me").await.unwrap();
+        let guard = rig.hold("a", LEASE).await;
+        let leadership = election("idle").campaign("me").await.unwrap();
+        let holder = async move { join!(guard.lost(), leadership.lost()) };
         let working = election("working");
         let close = async {
             tokio::time::sleep(SECOND).await;
             rig.client.close_within(LEASE).await;
         };
-        join!(working.run("me", |_| std::future::pending::<()>()), close).0.unwrap_err();
+        join!(working.run("me", |_| std::future::pending::<()>()), close, holder).0.unwrap_err();
         assert_eq!(logged(), [2, 2]);
     });
 }
@@ -114,9 +116,9 @@ fn close_warns_of_a_lost_hold_unless_it_is_a_leadership() {
 fn close_hands_locks_over_to_other_clients() {
     Rig::run_with(Layout::Standalone, crate::ClientBuilder::plain_tokens, async |rig| {
         let other = rig.deployment.builder().plain_tokens().connect_in(rig.process.environment(false));
-        let _own = (rig.hold("a", LEASE).await, rig.queue(&rig.lock).await);
+        let (guard, _own_waiter) = (rig.hold("a", LEASE).await, rig.queue(&rig.lock).await);
         let waiter = rig.queue(&other.await.unwrap().lock("a").unwrap()).await;
-        rig.client.close_within(LEASE).await;
+        join!(rig.client.close_within(LEASE), async move { guard.lost().await });
         assert_eq!(ends_within(ms(10), waiter).await.unwrap().token().sequence(), 2);
     });
 }

@@ -436,6 +436,7 @@ impl<'a> Acquisition<'a> {
         // Only a numbered permit has a number.
         record.set_number(number);
         record.is_from_spawned_work = self.is_spawned_work;
+        record.has_waited = self.is_blocked;
         // Logged before the hold is in the table. If a `tracing` subscriber panicked after that, the hold would have no
         // guard and be renewed indefinitely.
         debug!(lock = spec.keys.name(), owner = %self.owner, token, waited = ?now.since(self.started), lease = ?spec.lease, "acquired");
@@ -461,6 +462,7 @@ impl<'a> Acquisition<'a> {
             holder: HolderKey::of_new_hold(spec),
             ages: CountedAges::default(),
         });
+        let wake_backstop = table.plan_backstop_check();
         drop(table);
         if self.is_blocked {
             context.crowds.note_served(spec);
@@ -469,6 +471,9 @@ impl<'a> Acquisition<'a> {
         self.changed_server = true;
         if wake_renewal {
             context.wake_renewal.notify_one();
+        }
+        if wake_backstop && let Some(backstop) = &context.backstop {
+            backstop.wake();
         }
         // The guard may be dropped outside this runtime, just before the runtime shuts down.
         // The hook makes that shutdown wait briefly for pending releases.

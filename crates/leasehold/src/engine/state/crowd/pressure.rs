@@ -40,7 +40,7 @@ pub(crate) enum Unserved {
 }
 
 impl Unserved {
-    pub(super) fn is_dropped(self) -> bool {
+    pub(crate) fn is_dropped(self) -> bool {
         matches!(self, Self::Dropped { .. } | Self::WastedGrant(LeaveCause::Dropped))
     }
 

@@ -7,8 +7,6 @@ use std::sync::Arc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use tracing::{debug, trace};
-
 use super::awaited::{AwaitedLock, AwaitedLocks, position};
 use super::callers::Callers;
 use super::long_wait::{BlockingHold, HoldId, ReportedHolds};
@@ -51,6 +49,8 @@ pub(crate) struct Effects {
     pub(crate) wakers: Vec<Waker>,
     /// A crowd whose delegate has got a reply.
     pub(crate) crowd: Option<Arc<Crowd>>,
+    /// A waiter has got a grant, and not a copy of an earlier one.
+    pub(crate) is_new_grant: bool,
 }
 
 impl Effects {
@@ -187,7 +187,6 @@ impl Waitlist {
         conditions: &Conditions<'_>,
     ) -> Option<Moment> {
         let Request { owner, ref spec, first_sent: sent, .. } = *request;
-        trace!(lock = spec.keys.name(), %owner, body = ?reply.body, "acquire reply");
         if request.is_unsubscribed && matches!(reply.body, AcquireReply::Queued { .. }) {
             // A call that has not subscribed usually finds the lock free, so it becomes a waiter only now.
             self.make_waiter(owner.count);
@@ -267,7 +266,6 @@ impl Waitlist {
         // A grant may have arrived, or a withdrawal may have begun, while the request was in flight. The error must not
         // replace that stage.
         if pending.keeps_waiting_after(error) || !pending.is_waiting() {
-            debug!(lock = request.spec.keys.name(), owner = %request.owner, fault = %error, "a recheck failed");
             return Some(conditions.now + conditions.retry_delay.max(MIN_INTERVAL));
         }
         self.set_stage(request.owner.count, Stage::Ready(Err(Failure::Request(error.clone()))));
@@ -334,17 +332,15 @@ impl Waitlist {
         // revive a grant whose claim has failed.
         let is_copy = matches!(pending.stage, Stage::Ready(_)) || pending.granted_token == Some(token);
         if !is_for_waiter || is_copy {
-            trace!(lock = grant.lock, %owner, "ignoring a duplicate or unexpected grant");
             return Effects::default();
         }
-        debug!(lock = grant.lock, %owner, token, "granted");
         pending.granted_token = Some(token);
         pending.set_queued(false);
         let win = Win::Granted(GrantedLease { token, remaining, source });
         let wakers = self.end_wait(owner.count, WaitEnd::Won(win)).into_iter().collect();
         self.expect_caller(owner.count, conditions.now);
         // If the grant is never claimed, the lock's other waiters must notice when it expires.
-        Effects { wakers, ..self.recheck_within(&keys, remaining, conditions) }
+        Effects { wakers, is_new_grant: true, ..self.recheck_within(&keys, remaining, conditions) }
     }
 
     /// If the owner has won a hold, starts the time in which one of the lock's [`Callers`] must run.

@@ -1,6 +1,7 @@
 //! Calls for one name that keep arriving at a fixed rate, whether or not the earlier ones have ended.
 
 mod cost;
+mod dropped_work;
 mod fairness;
 mod grants;
 mod many_crowds;
@@ -45,6 +46,8 @@ enum Wait {
     OwnOptions,
     /// A timeout covers the wait and the work.
     Timeout,
+    /// The same, but the work runs in `run`, so a drop can delay the release.
+    TimeoutAroundRun,
     MaxWaiters(u32),
 }
 
@@ -118,7 +121,7 @@ impl Sale {
     async fn call(self, peer: Peer, number: u32, results: SharedResults) {
         let limit = match self.wait {
             Wait::OwnOptions => self.limit * (20 - number % 10) / 20,
-            Wait::Timeout => Duration::MAX,
+            Wait::Timeout | Wait::TimeoutAroundRun => Duration::MAX,
             Wait::TimeLimit | Wait::MaxWaiters(_) => self.limit,
         };
         let share = self.primitive.share();
@@ -132,15 +135,23 @@ impl Sale {
             match result {
                 Ok(guard) => {
                     operation.acquired(&guard);
-                    let _ends_before_the_release = operation;
-                    sleep(self.hold_time).await;
-                    results.lock().holds += 1;
+                    let work = async {
+                        let _ends_before_the_release = operation;
+                        sleep(self.hold_time).await;
+                        results.lock().holds += 1;
+                    };
+                    if self.wait == Wait::TimeoutAroundRun {
+                        drop(Box::pin(guard.run(|_| work)).await);
+                    } else {
+                        work.await;
+                    }
                 }
                 Err(error) if error.kind() == ErrorKind::Busy => {}
                 Err(error) => results.lock().errors.push(error),
             }
         };
-        let _ = timeout(if self.wait == Wait::Timeout { self.limit } else { Duration::MAX }, call).await;
+        let is_dropped = matches!(self.wait, Wait::Timeout | Wait::TimeoutAroundRun);
+        let _ = timeout(if is_dropped { self.limit } else { Duration::MAX }, call).await;
     }
 
     async fn acquire(self, peer: &Peer, number: u32, limit: Duration) -> Result<Guard, Error> {
@@ -148,7 +159,7 @@ impl Sale {
             match wait {
                 Wait::OwnOptions => primitive.label(&format!("request {number}")),
                 Wait::MaxWaiters(limit) => primitive.max_waiters(limit),
-                Wait::TimeLimit | Wait::Timeout => Ok(primitive),
+                Wait::TimeLimit | Wait::Timeout | Wait::TimeoutAroundRun => Ok(primitive),
             }
         }
         let client = peer.client();

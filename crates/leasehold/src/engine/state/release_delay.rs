@@ -1,0 +1,77 @@
+//! Decides whether the release after dropped work is delayed, so that a write of that work can arrive first.
+//!
+//! Under overload, calls with a timeout get a lock just before they are dropped. A delay for each would turn that overload
+//! into an outage, and a limit per client would not prevent that for many clients. Each of them sees its own waits dropped,
+//! though, and then stops delaying that lock.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::base::{Keys, Moment};
+
+const DELAY: Duration = Duration::from_secs(1);
+
+/// Events are remembered for the rest of their period, and for the next one.
+const PERIOD: Duration = Duration::from_secs(30);
+
+/// A lock is overloaded once this many of its waits were dropped.
+const DROPPED_WAITS: u32 = 3;
+
+/// The most locks that are remembered in one period. A further lock is delayed only if its hold has not waited.
+const MAX_LOCKS: usize = 4_096;
+
+#[derive(Default)]
+pub(crate) struct ReleaseDelays {
+    current: HashMap<Arc<str>, Events>,
+    previous: HashMap<Arc<str>, Events>,
+    period_end: Moment,
+}
+
+#[derive(Default, Clone, Copy)]
+struct Events {
+    dropped_waits: u32,
+    /// The client has delayed the release of a hold that had waited for the lock.
+    has_delayed_queue: bool,
+}
+
+impl ReleaseDelays {
+    pub(crate) fn note_dropped_wait(&mut self, keys: &Keys, now: Moment) {
+        if let Some(events) = self.events(keys, now) {
+            events.dropped_waits = events.dropped_waits.saturating_add(1);
+        }
+    }
+
+    /// Returns when to release a hold whose work was dropped, or `None` to release it at once.
+    pub(crate) fn release_time(&mut self, keys: &Keys, has_waited: bool, now: Moment) -> Option<Moment> {
+        self.advance(now);
+        let [current, previous] = [&self.current, &self.previous]
+            .map(|period| period.get(keys.name()).copied().unwrap_or_default());
+        if current.dropped_waits.saturating_add(previous.dropped_waits) >= DROPPED_WAITS {
+            return None;
+        }
+        // A lock with a queue loses a second of throughput with each delay, even if no wait is dropped.
+        if has_waited {
+            if current.has_delayed_queue || previous.has_delayed_queue {
+                return None;
+            }
+            self.events(keys, now)?.has_delayed_queue = true;
+        }
+        Some(now + DELAY)
+    }
+
+    /// Returns a lock's events in the current period, or `None` if there is no room for them.
+    fn events(&mut self, keys: &Keys, now: Moment) -> Option<&mut Events> {
+        self.advance(now);
+        let has_room = self.current.len() < MAX_LOCKS || self.current.contains_key(keys.name());
+        has_room.then(|| self.current.entry(keys.shared_name()).or_default())
+    }
+
+    fn advance(&mut self, now: Moment) {
+        if now >= self.period_end {
+            let ended = std::mem::take(&mut self.current);
+            self.previous = if now < self.period_end + PERIOD { ended } else { HashMap::new() };
+            self.period_end = now + PERIOD;
+        }
+    }
+}
