@@ -9,7 +9,7 @@ use std::time::Duration;
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
 
-use super::host_name::Destination;
+use super::destination::Destination;
 use super::state::NodeState;
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_demotion, is_reply};

@@ -12,10 +12,11 @@ use uuid::Uuid;
 
 use super::admission::{Admission, monitor};
 use super::backend::RedisNode;
+use super::destination::Destinations;
 use super::gate::pause::RestartPause;
 use super::gate::pressure::Evictions;
 use super::hazards::Reported;
-use super::host_name::{self, Destinations};
+use super::host_name;
 use super::push_state::{PushState, TrackingTarget};
 use super::replicas::count::Replicas;
 use super::replicas::counter;

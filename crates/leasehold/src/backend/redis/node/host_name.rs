@@ -14,11 +14,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use fred::types::Value;
-use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
-use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
+use super::destination::Destination;
 use super::state::NodeState;
 use crate::backend::api::{BackendErrorKind, Result};
 use crate::backend::redis::codec::error::is_reply;
@@ -39,36 +38,6 @@ const MEMORY: Duration = Duration::from_secs(600);
 
 /// How long an address must be missing while the name may be rotating, if the server has no run ID to compare.
 const ROTATION_GRACE: Duration = Duration::from_secs(60);
-
-/// The open connections of a node.
-#[derive(Default)]
-pub(super) struct Destinations(Mutex<Vec<Weak<Destination>>>);
-
-/// Where one connection leads. It is checked until this value is dropped, or has moved.
-pub(super) struct Destination {
-    /// `None` if the connection was not opened through a host name.
-    address: Option<SocketAddr>,
-    run_id: Option<RunId>,
-    /// When the host name last had the address.
-    listed_at: Mutex<Instant>,
-    /// Cancelled when the connection must be replaced.
-    pub(super) moved: CancellationToken,
-}
-
-impl Destinations {
-    pub(super) fn add(&self, connection: &Connection, identity: Option<&Identity>) -> Arc<Destination> {
-        let destination = Arc::new(Destination {
-            address: connection.client.resolved_address(),
-            run_id: identity.and_then(Identity::run_id),
-            listed_at: Mutex::new(Instant::now()),
-            moved: CancellationToken::new(),
-        });
-        let mut all = self.0.lock();
-        all.retain(|other| other.strong_count() > 0);
-        all.push(Arc::downgrade(&destination));
-        destination
-    }
-}
 
 /// Returns `true` if the node is the only server of its client, and the user has given its host name.
 pub(super) fn is_followed(state: &NodeState) -> bool {
@@ -117,7 +86,7 @@ impl Follower<'_> {
         let server = state.address();
         let Some(name) = state.endpoint.named_server() else { return };
         // A connection that opens during the lookup may have had a newer answer.
-        let open = state.destinations.0.lock().clone();
+        let open = state.destinations.snapshot();
         // The lookup has no limit. It cannot be cancelled, so lookups would pile up while the resolver is unreachable.
         let answer = match state.dialer.look_up(name).await {
             Ok(answer) => answer,

@@ -20,6 +20,7 @@ mod batch;
 pub(super) mod batch_queue;
 mod confirm;
 pub(super) mod connector;
+mod destination;
 pub(super) mod extend;
 pub(super) mod fence;
 mod fence_calls;

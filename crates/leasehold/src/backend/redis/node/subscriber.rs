@@ -18,7 +18,7 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
 
-use super::host_name::Destination;
+use super::destination::Destination;
 use super::push_checks::{is_alive, subscribe};
 use super::push_state::PushStatus;
 use super::shard_channels::MAX_UNCOUNTED;

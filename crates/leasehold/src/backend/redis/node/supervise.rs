@@ -26,8 +26,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tokio_util::sync::DropGuard;
 use tracing::{debug, warn};
 
+use super::destination::Destination;
 use super::fence_calls::FenceCalls;
-use super::host_name::Destination;
 use super::state::NodeState;
 use super::{hazards, reachability};
 use crate::backend::api::{BackendErrorKind, Result};
