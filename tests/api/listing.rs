@@ -133,7 +133,12 @@ async fn jobs_are_listed_by_name() {
     let Some(server) = scannable().await else { return };
     let client = client(&server).await;
     for (name, result) in [("report:b", Err(())), ("backup", Ok(())), ("report:a", Ok(()))] {
-        let _ = client.lock(name).unwrap().once(&Slot::named("x").unwrap(), async |_| result).await.unwrap();
+        let _ = client
+            .lock(name)
+            .unwrap()
+            .once(&Slot::named("x", leasehold_tests::WEEK).unwrap(), async |_| result)
+            .await
+            .unwrap();
     }
     let _not_a_job = acquire_free(&client.lock("report:c").unwrap()).await;
     let jobs = collect(client.list_jobs(Some("report:*"))).await;

@@ -31,7 +31,7 @@ async fn each_call_of_a_stored_handle_gets_the_whole_limit() -> Result<(), Error
 #[tokio::test(start_paused = true)]
 async fn the_retry_delay_of_a_slot_counts_against_the_limit() -> Result<(), Error> {
     let lock = Store::new().client().lock("a")?;
-    let slot = Slot::named("today")?.retry_after(ms(5_000))?;
+    let slot = Slot::named("today", leasehold_tests::WEEK)?.retry_after(ms(5_000))?;
     let once = async |limit| lock.max_wait(ms(limit)).once(&slot, async |_| Err::<(), _>(())).await;
     drop(once(0).await?);
     let _holder = lock.acquire().await?;

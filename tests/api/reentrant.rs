@@ -93,7 +93,9 @@ async fn results_of_every_method(client: &Client) -> Vec<(&'static str, bool)> {
         result.set(Some(nested(Kind::Lock).await));
         anyhow::Ok(())
     };
-    drop(Box::pin(lock.once(&Slot::named("today").unwrap(), |_| job())).await.unwrap());
+    drop(
+        Box::pin(lock.once(&Slot::named("today", leasehold_tests::WEEK).unwrap(), |_| job())).await.unwrap(),
+    );
     results.push(("once", result.take().unwrap()));
     let scheduled = lock.scheduler(every_second()).unwrap().run(shutdown.cancelled(), |_, _| {
         shutdown.cancel();
@@ -151,7 +153,7 @@ async fn every_blocking_method_lets_its_work_reenter() {
             counts.push(lock.no_wait().run(|held| held.hold_count())?.output);
             anyhow::Ok(())
         };
-        drop(lock.once(&Slot::named("today").unwrap(), |_| job()).unwrap());
+        drop(lock.once(&Slot::named("today", leasehold_tests::WEEK).unwrap(), |_| job()).unwrap());
         let scheduled = lock.scheduler(every_second()).unwrap().run(&shutdown, |_, _| {
             shutdown.cancel();
             job()

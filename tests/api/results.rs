@@ -60,7 +60,7 @@ async fn into_result_reports_a_loss_that_only_the_release_finds() {
 async fn the_result_of_a_slot_tells_whether_the_work_ran() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("a").unwrap();
-    let slot = Slot::named("monday").unwrap();
+    let slot = Slot::named("monday", leasehold_tests::WEEK).unwrap();
     let once = async |result: Result<u32, AppError>| {
         lock.no_wait().once(&slot, async |_| result).await?.into_result()
     };
@@ -78,7 +78,7 @@ async fn the_result_of_a_slot_fails_if_the_success_is_not_recorded() {
     let lock = leasehold::blocking::Client::from(client(&server).await).lock("a").unwrap();
     let once = move || {
         let work = |_| Ok::<_, AppError>(lock.force_release(&lock.inspect()?)?);
-        let mut result = lock.once(&Slot::named("monday")?, work)?;
+        let mut result = lock.once(&Slot::named("monday", leasehold_tests::WEEK)?, work)?;
         // Leaves the record as the only part that reports the loss.
         if let leasehold::Once::Ran(ran) = &mut result {
             ran.release = Ok(leasehold::Outcome::Released);

@@ -125,7 +125,7 @@ async fn asked_leader_steps_down_and_campaigns_behind_the_others() {
 async fn stopped_work_does_not_close_its_slot() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("report").unwrap();
-    let slot = Slot::named("monday").unwrap();
+    let slot = Slot::named("monday", leasehold_tests::WEEK).unwrap();
     let stops_early = async |held: Held| {
         assert_eq!(ask(&lock, "maintenance").await, StopOutcome::Requested);
         held.confirm().await.unwrap();

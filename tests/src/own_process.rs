@@ -62,7 +62,12 @@ fn rerun_with(mut command: Command) -> bool {
 }
 
 /// Returns a command that runs this test binary, under the emulator in `LEASEHOLD_TEST_RUNNER` if that is set.
-pub(crate) fn test_binary() -> Command {
+///
+/// # Panics
+///
+/// If the path of the binary is unknown.
+#[must_use]
+pub fn test_binary() -> Command {
     let binary = env::current_exe().expect("cannot find the test binary");
     let Some(runner) = env::var_os("LEASEHOLD_TEST_RUNNER") else { return Command::new(binary) };
     let mut command = Command::new(runner);

@@ -245,5 +245,5 @@ impl Drop for RecordRelease<'_> {
 }
 
 fn numbered(slot: u64) -> Slot {
-    Slot::named(&slot.to_string()).expect("invalid slot")
+    Slot::named(&slot.to_string(), crate::WEEK).expect("invalid slot")
 }

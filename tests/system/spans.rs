@@ -91,7 +91,7 @@ async fn the_logs_of_work_carry_the_lock_and_the_token() -> anyhow::Result<()> {
     log.assert_work_in_span("run");
     client.rw_lock("read")?.run_reading(work).await?.into_result()?;
     log.assert_work_in_span("read");
-    client.lock("once")?.once(&Slot::named("today")?, work).await?.into_result()?;
+    client.lock("once")?.once(&Slot::named("today", leasehold_tests::WEEK)?, work).await?.into_result()?;
     log.assert_work_in_span("once");
     client.election("leader")?.run("me", work).await?.into_result()?;
     log.assert_work_in_span("leader");
@@ -132,7 +132,7 @@ fn the_logs_of_blocking_work_carry_the_lock_and_the_token() -> anyhow::Result<()
     };
     client.lock("run")?.max_wait(Duration::from_secs(60)).run(work)?.into_result()?;
     log.assert_work_in_span("run");
-    client.lock("once")?.once(&Slot::named("today")?, work)?.into_result()?;
+    client.lock("once")?.once(&Slot::named("today", leasehold_tests::WEEK)?, work)?.into_result()?;
     log.assert_work_in_span("once");
     client.election("leader")?.run("me", work)?.into_result()?;
     log.assert_work_in_span("leader");

@@ -31,13 +31,18 @@ def wait_for_waiters(command, name, count):
     wait_until(are_queued, f"{name} has {count} waiters")
 
 
+def has_retention(command):
+    return b"--retention" in subprocess.check_output([command, "run", "--help"])
+
+
 def contend(name, options, callers):
     """Queues the callers in order, each a command and its job's exit code. Returns the indexes of the jobs that ran."""
     LOG.unlink(missing_ok=True)
     processes = []
     for index, (command, _) in enumerate(callers):
         # With this lease, a waiter cannot get the lock in time through an expiry.
-        arguments = [command, "-q", "run", name, "--ttl=10m", *options, "--", "sh", "-c", JOB, str(index)]
+        own = [option for option in options if not option.startswith("--retention") or has_retention(command)]
+        arguments = [command, "-q", "run", name, "--ttl=10m", *own, "--", "sh", "-c", JOB, str(index)]
         processes.append(subprocess.Popen(arguments, stdin=subprocess.PIPE, bufsize=0))
         wait_until(LOG.exists, "the first job starts")
         wait_for_waiters(command, name, index)
@@ -58,7 +63,8 @@ def check(old, new):
     print("passed: one lock")
     for slot, first, second in [("old-first", old, new), ("new-first", new, old)]:
         # The second caller takes over after a failure, and the others find its success.
-        assert contend("job", ["--slot", slot], [(first, 1), (second, 0), (first, 0), (second, 0)]) == [0, 1]
+        options = ["--slot", slot, "--retention=1d"]
+        assert contend("job", options, [(first, 1), (second, 0), (first, 0), (second, 0)]) == [0, 1]
         print(f"passed: the slot {slot}")
 
 

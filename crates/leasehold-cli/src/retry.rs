@@ -1,6 +1,6 @@
 //! `retry`: gives a failed or stopped slot another attempt.
 
-use leasehold::{JobStatus, Schedule, Slot, SlotAttempt};
+use leasehold::{JobStatus, Slot, SlotAttempt};
 use tracing::{info, warn};
 
 use crate::args::Retry;
@@ -16,7 +16,8 @@ pub(crate) async fn retry(settings: &Settings, Retry { name, slot }: &Retry) -> 
     let job = lock.job_status().await?;
     let slot =
         slot.as_ref().map(|text| slot_name::occurrence(text, job.as_ref()).unwrap_or_else(|| text.clone()));
-    let slot = slot.as_deref().map(Slot::named).transpose()?;
+    // A retry leaves the expiry of the slot as it is, so the retention has no effect.
+    let slot = slot.as_deref().map(|name| Slot::named(name, slot_name::MIN_RETENTION)).transpose()?;
     let Some(failure) = lock.retry_job(slot.as_ref()).await? else {
         let reason = match job.as_ref().map(JobStatus::running) {
             None => unknown_job(&client, &settings.prefix, name).await,
@@ -49,6 +50,6 @@ pub(crate) async fn retry(settings: &Settings, Retry { name, slot }: &Retry) -> 
 
 /// Whether the job's usual command line now runs a later occurrence than that of `attempt`.
 fn has_later_occurrence(job: &JobStatus, attempt: &SlotAttempt) -> bool {
-    let next = || Schedule::new(job.schedule()?, job.zone()?).ok()?.next_after(attempt.scheduled_at()?);
+    let next = || job.cron_schedule()?.next_after(attempt.scheduled_at()?);
     next().is_some_and(|next| next <= job.read_at())
 }

@@ -4,10 +4,15 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use jiff::fmt::{rfc2822, temporal::Pieces};
 use jiff::{Timestamp, ZonedDateTime};
-use leasehold::{JobStatus, Schedule};
+use leasehold::JobStatus;
 use tracing::warn;
 
 use crate::log::SCHEDULE;
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+/// How long an occurrence that `--slot` selects stays closed at least.
+pub(crate) const MIN_RETENTION: Duration = DAY.saturating_mul(7);
 
 /// Returns the name of the occurrence at `text`. Warns if `text` looks like a time but selects no occurrence.
 ///
@@ -23,8 +28,8 @@ pub(crate) fn occurrence(text: &str, job: Option<&JobStatus>) -> Option<String> 
         }
         return None;
     };
-    let schedule = Schedule::new(expression, zone);
-    let is_unscheduled = |time| schedule.as_ref().is_ok_and(|own| own.latest_at(time) != Some(time));
+    let schedule = job.and_then(JobStatus::cron_schedule);
+    let is_unscheduled = |time| schedule.as_ref().is_some_and(|own| own.latest_at(time) != Some(time));
     let cause = match time {
         Some(_) if job.and_then(JobStatus::next_occurrence).is_some_and(is_unscheduled) => {
             warn!(
@@ -46,13 +51,18 @@ pub(crate) fn occurrence(text: &str, job: Option<&JobStatus>) -> Option<String> 
     None
 }
 
-/// Returns how long the occurrence `name` must stay closed, if the week of a named slot ends before the next occurrence.
-pub(crate) fn retention(name: &str, job: Option<&JobStatus>) -> Option<Duration> {
-    const DAY: Duration = Duration::from_secs(24 * 3600);
-    let time = humantime::parse_rfc3339(name).ok()?;
-    let job = job?;
-    let next = Schedule::new(job.schedule()?, job.zone()?).ok()?.next_after(time)?;
-    Some((next.duration_since(job.read_at()).ok()? + DAY).min(DAY * 3660)).filter(|time| *time > DAY * 7)
+/// Returns how long the occurrence `name` stays closed: until a day after the next one, and at least [`MIN_RETENTION`].
+pub(crate) fn retention(name: &str, job: Option<&JobStatus>) -> Duration {
+    let until_next = || {
+        let next = job?.cron_schedule()?.next_after(humantime::parse_rfc3339(name).ok()?)?;
+        next.duration_since(job?.read_at()).ok()
+    };
+    (until_next().unwrap_or_default() + DAY).clamp(MIN_RETENTION, DAY * 3660)
+}
+
+/// Returns `true` if `text` is a time, which may select an occurrence.
+pub(crate) fn is_time(text: &str) -> bool {
+    parse(text).is_some()
 }
 
 /// Parses ISO 8601, also with a space before the zone, RFC 9557, RFC 2822, or `@` and a Unix time.

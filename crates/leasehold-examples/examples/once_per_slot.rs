@@ -18,7 +18,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     // A slot can also be an occurrence of a cron schedule; see the `scheduled_report` example.
     // DEMO ONLY: the record is kept for 7 days by default. A short retention lets you run the example again.
-    let slot = Slot::named("2031-05-17")?.retention(Duration::from_secs(5))?;
+    let slot = Slot::named("2031-05-17", Duration::from_secs(5))?;
 
     // In production, each instance is a separate process.
     tokio::try_join!(instance("instance-1", &url, &slot), instance("instance-2", &url, &slot))?;

@@ -340,17 +340,21 @@ async fn a_success_clears_a_failure_from_before_the_clock_was_set_back() {
     assert_eq!(current_failure(&lock).await, None);
 }
 
-#[tokio::test]
-async fn weekday_numbers_that_quartz_reads_differently_draw_a_warning() {
-    let log = Log::capture();
-    for expression in ["0 9 * * 2-6", "0 0 9 ? * MON-FRI *", "0 0 9 ? * FRI#2", "0 0 9 ? * 1-7"] {
-        cron(expression, "UTC");
+#[test]
+fn weekday_numbers_that_quartz_reads_differently_are_refused() {
+    for days in ["MON-FRI *", "FRI#2", "FRIL", "MON/2", "1-7", "0", "?"] {
+        cron(&format!("0 0 9 ? * {days}"), "UTC");
     }
-    assert_eq!(log.containing("Quartz").len(), 0);
-    for (numbers, names, days) in
-        [("2-4 *", "TUE-THU", "Tuesday, Wednesday, Thursday"), ("6#5", "SAT#5", "Saturday")]
-    {
-        assert_eq!(cron(&format!("0 0 9 ? * {numbers}"), "UTC"), cron(&format!("0 0 9 ? * {names}"), "UTC"));
-        assert_eq!(log.containing(&format!("selects {days}, as in Spring")).len(), 1);
+    cron("0 9 * * 2-6", "UTC");
+    for (numbers, spring, quartz) in [
+        ("2-4 *", "TUE,WED,THU", "MON,TUE,WED"),
+        ("6#5", "SAT#5", "FRI#5"),
+        ("5l,mon", "MON,FRIL", "MON,THUL"),
+        ("*/2", "SUN,MON,WED,FRI", "SUN,TUE,THU,SAT"),
+        ("7-2", "SUN,MON,TUE", "SUN,MON,SAT"),
+    ] {
+        let error = leasehold::Schedule::new(&format!("0 0 9 ? * {numbers}"), "UTC").unwrap_err().to_string();
+        assert!(error.contains(&format!("means {spring} in Spring, but {quartz} in Quartz")), "{error}");
+        assert_ne!(cron(&format!("0 0 9 ? * {spring}"), "UTC"), cron(&format!("0 0 9 ? * {quartz}"), "UTC"));
     }
 }

@@ -221,8 +221,8 @@ async fn a_record_expires_and_a_longer_wait_fails_instead_of_repeating_the_work(
 fn invalid_slots_are_rejected() {
     let retention = |retention| named("monday").retention(retention);
     for (result, cause) in [
-        (Slot::named(""), "name is empty"),
-        (Slot::named(&"x".repeat(257)), "is 257 bytes; at most 256"),
+        (Slot::named("", leasehold_tests::WEEK), "name is empty"),
+        (Slot::named(&"x".repeat(257), leasehold_tests::WEEK), "is 257 bytes; at most 256"),
         (Slot::every(Duration::ZERO), "period must be at least 1s"),
         (Slot::every(Duration::MAX), "period must be at most"),
         (Slot::every(Duration::from_micros(1_000_500)), "whole number of milliseconds"),

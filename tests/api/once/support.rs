@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use leasehold::{Error, Held, JobStatus, Lock, Once, OpenSlot, Ran, Schedule, Slot, SlotState, Success};
 
 pub(super) fn named(name: &str) -> Slot {
-    Slot::named(name).unwrap()
+    Slot::named(name, leasehold_tests::WEEK).unwrap()
 }
 
 pub(super) fn cron(expression: &str, zone: &str) -> Slot {

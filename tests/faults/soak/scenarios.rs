@@ -143,7 +143,7 @@ impl Scenario {
                 let _ = guard.release().await?;
             }
             Self::Once => {
-                let slot = Slot::named("slot")?.retention(ms(10_000))?;
+                let slot = Slot::named("slot", ms(10_000))?;
                 let work = |_| async { Ok::<_, Infallible>(()) };
                 let _outcomes = try_join!(first.once(&slot, work), second.once(&slot, work))?;
             }

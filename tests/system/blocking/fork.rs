@@ -28,7 +28,7 @@ fn a_forked_child_is_told_to_create_a_new_client() {
     let ForkResult::Parent { child } = unsafe { fork() }.unwrap() else {
         alarm::set(20);
         let checks = std::panic::AssertUnwindSafe(|| {
-            let slot = Slot::named("x").unwrap();
+            let slot = Slot::named("x", leasehold_tests::WEEK).unwrap();
             for error in [
                 lock.max_wait(Duration::from_secs(1)).acquire().unwrap_err(),
                 lock.inspect().unwrap_err(),

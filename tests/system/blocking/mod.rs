@@ -260,7 +260,7 @@ fn work_runs_until_it_succeeds_in_a_slot() {
     let (_server, one, two) = two_clients();
     let lock = one.lock("a").unwrap();
     let rival = two.lock("a").unwrap();
-    let slot = Slot::named("monday").unwrap();
+    let slot = Slot::named("monday", leasehold_tests::WEEK).unwrap();
     let SlotState::Open(open) = rival.check_slot(&slot).unwrap() else { panic!("the slot is closed") };
     assert!(matches!(lock.once(&slot, |_| Err::<(), _>(7)), Ok(Once::Failed(7))));
     // The output does not have to be `Send`.
@@ -284,7 +284,7 @@ fn a_quorum_lock_has_no_slots() {
     let servers = [(); 3].map(|()| run(Server::dedicated()));
     let client = QuorumClient::builder(servers.iter().map(Server::url)).prefix(servers[0].prefix());
     let lock = client.connect().unwrap().lock("a").unwrap();
-    let slot = leasehold::Slot::named("monday").unwrap();
+    let slot = leasehold::Slot::named("monday", leasehold_tests::WEEK).unwrap();
     for error in [lock.once(&slot, |_| Ok::<_, ()>(())).unwrap_err(), lock.last_success().unwrap_err()] {
         assert!(error.kind() == ErrorKind::Invalid && error.to_string().contains("quorum"), "{error}");
     }

@@ -61,7 +61,9 @@ async fn a_replica_does_not_answer_the_check_under_the_lock() {
     let replica = &servers.replicas()[0];
     let client = connect(&servers.url(), servers.prefix()).await;
     let lock = client.lock("a").unwrap().fixed(ms(1_500)).unwrap();
-    let SlotState::Open(open) = lock.check_slot(&Slot::named("x").unwrap()).await.unwrap() else {
+    let SlotState::Open(open) =
+        lock.check_slot(&Slot::named("x", leasehold_tests::WEEK).unwrap()).await.unwrap()
+    else {
         panic!("closed")
     };
     let guard = lock.acquire().await.unwrap();

@@ -41,7 +41,7 @@ async fn assert_none_is_lost(guards: &[Guard], new_primary: &Server) {
 
 async fn a_lagging_replica_is_promoted(deployment: Option<Deployment>) {
     let Some(deployment) = deployment else { return };
-    let slot = Slot::named("monday").unwrap();
+    let slot = Slot::named("monday", leasehold_tests::WEEK).unwrap();
     let run_job = async |client: &Client| {
         let job = client.lock(&name("job")).unwrap();
         finish("the job", job.once(&slot, async |_| Ok::<_, ()>(()))).await.unwrap()

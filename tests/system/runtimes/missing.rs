@@ -24,7 +24,7 @@ fn assert_limited_calls_are_refused(client: &Client) -> Result<(), Error> {
     let lock = client.lock("a")?.max_wait(SOON);
     assert_refused(lock.acquire());
     assert_refused(lock.wait_until_free());
-    assert_refused(lock.once(&Slot::named("today")?, async |_| Ok::<_, Error>(())));
+    assert_refused(lock.once(&Slot::named("today", leasehold_tests::WEEK)?, async |_| Ok::<_, Error>(())));
     assert_refused(client.all(["a", "b"])?.max_wait(SOON).acquire());
     let scheduler = client.lock("job")?.scheduler(Slot::cron(Schedule::new("@yearly", "UTC")?))?;
     assert_refused(scheduler.keep_retrying().next(pending::<()>()));
@@ -44,7 +44,9 @@ async fn an_acquisition_fails_as_invalid_but_reentry_works() -> Result<(), Error
         assert_refused(lock.acquire());
         assert_refused(lock.no_wait().acquire());
         assert_refused(lock.run_spawned(async |_| ()));
-        assert_refused(lock.once(&Slot::named("today")?, async |_| Ok::<_, Error>(())));
+        assert_refused(
+            lock.once(&Slot::named("today", leasehold_tests::WEEK)?, async |_| Ok::<_, Error>(())),
+        );
         assert_refused(client.all(["a", "b"])?.acquire());
         assert_refused(client.election("b")?.campaign("me"));
         assert_refused(client.semaphore("b", 2)?.acquire());

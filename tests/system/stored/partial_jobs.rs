@@ -50,9 +50,12 @@ async fn stored_nested_attempts_count_for_their_slots_and_not_for_the_job() {
 
     let lock = client(&server).await.lock("report").unwrap();
     assert!(lock.job_status().await.unwrap().is_none());
-    let sent = lock.check_slot(&Slot::named("sent").unwrap()).await.unwrap();
+    let sent = lock.check_slot(&Slot::named("sent", leasehold_tests::WEEK).unwrap()).await.unwrap();
     assert!(matches!(sent, SlotState::Closed(_)), "{sent:?}");
-    let retried = lock.once(&Slot::named("failed").unwrap(), async |_| Ok::<_, ()>(())).await.unwrap();
+    let retried = lock
+        .once(&Slot::named("failed", leasehold_tests::WEEK).unwrap(), async |_| Ok::<_, ()>(()))
+        .await
+        .unwrap();
     let Once::Ran(ran) = retried else { panic!("the work did not run: {retried:?}") };
     assert_eq!(ran.record.unwrap().attempt(), 2);
 }

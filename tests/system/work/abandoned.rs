@@ -36,7 +36,7 @@ fn calls() -> [(&'static str, Call, bool); 5] {
         async move { drop(client.all(["a", "b"]).unwrap().run(work).await) }.boxed_local()
     };
     let once: Call = |client, token| {
-        let slot = Slot::named("today").unwrap();
+        let slot = Slot::named("today", leasehold_tests::WEEK).unwrap();
         async move { drop(client.lock("a").unwrap().once(&slot, |held| hang(token, held)).await) }
             .boxed_local()
     };

@@ -257,7 +257,9 @@ async fn blocking_work_keeps_its_lock_until_it_returns() {
     let calls: [fn(&blocking::Client, Work); 5] = [
         |client, work| drop(client.lock("a").unwrap().run(work)),
         |client, mut work| drop(client.all(["a"]).unwrap().run(|all| work(all.holds().next().unwrap()))),
-        |client, work| drop(client.lock("a").unwrap().once(&Slot::named("today").unwrap(), work)),
+        |client, work| {
+            drop(client.lock("a").unwrap().once(&Slot::named("today", leasehold_tests::WEEK).unwrap(), work))
+        },
         |client, work| drop(client.election("a").unwrap().run("me", work)),
         |client, mut work| {
             let slot = Slot::cron(Schedule::new("* * * * * *", "UTC").unwrap());

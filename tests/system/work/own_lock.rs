@@ -51,7 +51,10 @@ impl Call {
         let result = match self {
             Self::Run => lock.run(|_| work).await.map(drop),
             Self::RunSpawned => lock.run_spawned(|_| work).await.map(drop),
-            Self::Once => lock.once(&Slot::named("today").unwrap(), |_| failing()).await.map(drop),
+            Self::Once => lock
+                .once(&Slot::named("today", leasehold_tests::WEEK).unwrap(), |_| failing())
+                .await
+                .map(drop),
             Self::MultiLock => client.all(["a", "b"]).unwrap().run(|_| work).await.map(drop),
             Self::Leader => client.election("a").unwrap().run("me", |_| work.clone()).await.map(drop),
             Self::Scheduler => {

@@ -46,7 +46,7 @@ async fn concurrent_calls_exclude_each_other() {
             2 => drop(all.run(|_| work).await.unwrap()),
             3 => drop(lock.acquire().await.unwrap().run(|_| work).await.unwrap()),
             _ => {
-                let slot = Slot::named(&number.to_string()).unwrap();
+                let slot = Slot::named(&number.to_string(), leasehold_tests::WEEK).unwrap();
                 drop(lock.once(&slot, |_| work.map(anyhow::Ok)).await.unwrap());
             }
         }

@@ -19,7 +19,7 @@ const EXIT_CODES: &str = "  the job's  The job ran and held the lock throughout
   75         The lock is busy, --retry-after has not passed, or a job with --slot is paused
   76         The slot has no attempts left, or its run was stopped; see `leasehold retry`
   77         Authentication failed or a permission is missing
-  78         The URL or the configuration file is invalid
+  78         The settings are invalid, or the job has another zone or command line than its record
   124        The job reached --max-hold
   125        leasehold itself failed
   126        The job's program cannot be executed
@@ -79,7 +79,7 @@ const EXIT_CODES: &str = "  the job's  The job ran and held the lock throughout
     ),
     (
         "In the crontab of every machine: run the job of 02:00 on only one of them",
-        "leasehold run backup --cron '0 2 * * *' -c './dump > backup.sql'",
+        "leasehold run backup --cron '0 2 * * *' --tz Europe/Berlin -c './dump > backup.sql'",
     ),
 ]))]
 #[command(after_long_help = section("Exit codes:", EXIT_CODES))]

@@ -27,35 +27,52 @@ pub(crate) struct SlotOptions {
     /// a quarter of the interval away, the command counts as started early, and runs the job for that one instead.
     ///
     /// If you move a job from 02:00 to 04:00 between these times, it runs twice that day. If you do so before 02:00, it
-    /// is reported as overdue until 04:00. [default: always run]
+    /// is reported as overdue until 04:00.
+    ///
+    /// If this host's clock has passed an occurrence that the server's reaches within five minutes, `run` warns, and waits
+    /// for it within --wait. It does not wait with --force, and does neither for a job that is due every five minutes or
+    /// more often. [default: always run]
     #[arg(long, value_name = "EXPRESSION", group = "occasion", help_heading = HEADING)]
     pub(crate) cron: Option<String>,
 
     /// Time zone of --cron, such as Europe/Berlin
     ///
-    /// [default: this host's zone]
+    /// Without this option, the job does not run here if it runs at the same local times in another zone. To move a job to
+    /// another zone, give that zone on all hosts. [default: this host's zone]
     #[arg(
         long, value_name = "ZONE", value_parser = value::word(), requires = "cron",
         conflicts_with_all = ["named", "once_per"], help_heading = HEADING
     )]
     pub(crate) tz: Option<String>,
 
-    /// Do not warn of a start long after the occurrence
+    /// Skip an occurrence that has succeeded, without any check
     ///
-    /// The warning appears if the current occurrence is over two hours old and has already succeeded. Use this option
-    /// if your timer is meant to start the command more often than --cron is due.
+    /// Otherwise `run` warns if that occurrence is over two hours old, and exits with 78 if this host has run it with
+    /// another command line. Use this option if your timer is meant to start the command
+    /// more often than --cron is due.
     #[arg(long, requires = "cron", conflicts_with_all = ["named", "once_per"], help_heading = HEADING)]
     pub(crate) polling: bool,
 
     /// Run the job once for this name, such as the version of a release
     ///
-    /// The name has up to 256 bytes, and the server remembers the slot for 7 days. [default: always run]
+    /// The name has up to 256 bytes, and needs --retention unless it selects an occurrence. [default: always run]
     ///
     /// If NAME is a time with a zone, it selects that occurrence of the cron schedule in the job's record. Write the
     /// time as 2031-05-17T00:00:00Z, as '2031-05-17 02:00 +02:00', in another form of ISO 8601 or RFC 2822, or as @ and
     /// a Unix time. A time that is not an occurrence, or has no zone, is used as a plain name, with a warning.
     #[arg(long = "slot", value_name = "NAME", value_parser = parse_slot, group = "occasion", help_heading = HEADING)]
     pub(crate) named: Option<String>,
+
+    /// How long the server remembers that --slot has succeeded
+    ///
+    /// It is from 1s to 10 years. After this time, the job runs again for the same name.
+    /// Choose a time that outlasts every start with this name, but
+    /// ends before the name is meant to be reused. [default: none; for an occurrence, a day past the next one]
+    #[arg(
+        long, value_name = "TIME", value_parser = parse_duration, requires = "named",
+        conflicts_with_all = ["cron", "once_per"], help_heading = HEADING
+    )]
+    pub(crate) retention: Option<Duration>,
 
     /// Run the job once per period of this length, from 1s to 366d
     ///
@@ -150,7 +167,8 @@ pub(crate) struct Cron {
 
     /// Time zone of the schedule, such as Europe/Berlin
     ///
-    /// [default: this host's zone]
+    /// Without this option, the job does not run here if it runs at the same local times in another zone. To move a job to
+    /// another zone, give that zone on all hosts. [default: this host's zone]
     #[arg(long, value_name = "ZONE", value_parser = value::word(), help_heading = HEADING)]
     pub(crate) tz: Option<String>,
 

@@ -24,6 +24,7 @@
 //! that the job can start, and `witness` tells whether a signal has reached it.
 
 mod attempt;
+mod command_tag;
 mod cron;
 mod deadlines;
 mod ipc;
@@ -36,6 +37,7 @@ mod process_tree;
 mod program;
 mod single;
 mod slot;
+mod slow_clock;
 mod summary;
 mod supervisor;
 mod sys;

@@ -26,7 +26,7 @@ pub(crate) fn run(settings: &Settings, run: &Run) -> ExitResult {
         sys::duplicate_fd(number).map_err(|error| Failure::usage(format!("--summary-fd {number}: {error}")))
     });
     let mut summary_fd = summary_fd.transpose()?;
-    let slot = slot::from_options(&run.slot)?;
+    let slot = slot::from_options(run)?;
     let mode = match (run.permits, run.one_of) {
         (Some(size), _) => Mode::Permit(size),
         (_, Some(size)) => Mode::OneOf(size),

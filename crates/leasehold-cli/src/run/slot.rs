@@ -8,6 +8,7 @@ use tracing::{debug, info, warn};
 
 use super::attempt::Attempt;
 use super::job::Plan;
+use super::{command_tag, slow_clock};
 use crate::acquire::{self, AcquireOutcome, CONNECT_RETRY_DELAY};
 use crate::args::{Retries, Run, SlotOptions, UNLIMITED};
 use crate::exit::{self, Failure};
@@ -21,11 +22,17 @@ use crate::text::{clean, command_for, format_duration, shell_word};
 const LATE_START: Duration = Duration::from_secs(2 * 3600);
 
 /// Returns the slot of `run`, if it has one.
-pub(super) fn from_options(options: &SlotOptions) -> Result<Option<Slot>, Failure> {
+pub(super) fn from_options(run: &Run) -> Result<Option<Slot>, Failure> {
+    let options = &run.slot;
     let slot = if let Some(expression) = &options.cron {
-        cron(expression, options.tz.as_deref())?
+        command_tag::of(run).into_iter().fold(cron(expression, options.tz.as_deref())?, Slot::tag)
     } else if let Some(name) = &options.named {
-        Slot::named(name)?
+        let slot = Slot::named(name, options.retention.unwrap_or(slot_name::MIN_RETENTION))?;
+        // Only the job's record tells whether a time is an occurrence, so `check` decides that case.
+        if options.retention.is_none() && !slot_name::is_time(name) {
+            return Err(needs_retention());
+        }
+        slot
     } else if let Some(period) = &options.once_per {
         if period.looks_like_calendar {
             warn!(
@@ -40,6 +47,13 @@ pub(super) fn from_options(options: &SlotOptions) -> Result<Option<Slot>, Failur
     };
     check_retries(&slot, &options.retries)?;
     Ok(Some(with_rules(slot, options)?))
+}
+
+fn needs_retention() -> Failure {
+    Failure::usage(
+        "--slot needs --retention, unless it is the time of an occurrence of the job; add the time after which the job \
+         may run again for this name, such as --retention 90d",
+    )
 }
 
 fn with_rules(slot: Slot, options: &SlotOptions) -> Result<Slot, leasehold::Error> {
@@ -102,8 +116,10 @@ pub(super) async fn enter(
         signal = next_fatal(signals) => return signal.map(interrupted),
     };
     let open = match state {
-        Ok(SlotState::Open(open)) => open,
-        Ok(SlotState::Closed(success)) => {
+        Ok(None) => return Err(needs_retention()),
+        Ok(Some(SlotState::Open(open))) => open,
+        Ok(Some(SlotState::Closed(success))) => {
+            command_tag::check(run, &success)?;
             if slot.schedule().is_some() && !run.slot.polling {
                 warn_of_late_start(name, &success, started.elapsed());
             }
@@ -145,7 +161,7 @@ pub(super) async fn enter(
                     let attempt = Box::new(Attempt::new(open, attempt, None));
                     return Ok(Entry::Lock(AcquireOutcome::Guard(client, guard), Some(attempt)));
                 }
-                Ok(Start::AlreadyDone(success)) => break Ok(Entry::AlreadyDone(success)),
+                Ok(Start::AlreadyDone(success)) => break command_tag::check(run, &success).map(|()| Entry::AlreadyDone(success)),
                 Ok(Start::RetryIn(delay)) => delay,
                 Err(error) => break refused(run, error),
             },
@@ -174,6 +190,8 @@ fn refused(run: &Run, error: leasehold::Error) -> Result<Entry, Failure> {
             let retry = command_for(&format!("retry{}", option.unwrap_or_default()), &run.name);
             Err(Failure::new(exit::EXHAUSTED, format!("{error}; {retry} allows another attempt")))
         }
+        // The options are valid, but the job runs in another zone than this host's.
+        ErrorKind::Invalid if run.slot.cron.is_some() => Err(Failure { code: exit::CONFIG, ..error.into() }),
         // The code for a lost lock would say that the job has run.
         ErrorKind::Lost => Err(Failure { code: exit::UNAVAILABLE, ..error.into() }),
         _ => Err(error.into()),
@@ -196,22 +214,28 @@ fn warn_of_late_start(name: &str, success: &Success, waited: Duration) {
     }
 }
 
+/// The state of a slot, or `None` if `--slot` is a plain name without `--retention`.
+type Checked = Result<Option<SlotState>, leasehold::Error>;
+
 /// Checks the slot or, if `--slot` is the time of an occurrence, that occurrence.
-async fn check(lock: &Lock, run: &Run, slot: &Slot) -> Result<SlotState, leasehold::Error> {
+async fn check(lock: &Lock, run: &Run, slot: &Slot) -> Checked {
     let mut state = lock.check_slot(slot).await?;
     // The library takes every name literally, so a slot that it has closed or is running keeps its name.
-    let (Some(text), SlotState::Open(_)) = (&run.slot.named, &state) else { return Ok(state) };
+    let (Some(text), SlotState::Open(_)) = (&run.slot.named, &state) else { return Ok(Some(state)) };
     let job = lock.job_status().await?;
     let running = job.as_ref().and_then(JobStatus::running);
+    let occurrence = slot_name::occurrence(text, job.as_ref());
+    if occurrence.is_none() && run.slot.retention.is_none() {
+        return Ok(None);
+    }
     if running.is_some_and(|attempt| attempt.slot() == *text) {
-        return Ok(state);
+        return Ok(Some(state));
     }
-    let own = slot_name::occurrence(text, job.as_ref()).unwrap_or_else(|| text.clone());
-    let retention = slot_name::retention(&own, job.as_ref());
-    if own != *text || retention.is_some() {
-        let slot = retention.into_iter().try_fold(Slot::named(&own)?, Slot::retention)?;
-        state = lock.check_slot(&with_rules(slot, &run.slot)?).await?;
+    if let Some(name) = &occurrence {
+        let retention = slot_name::retention(name, job.as_ref()).max(run.slot.retention.unwrap_or_default());
+        state = lock.check_slot(&with_rules(Slot::named(name, retention)?, &run.slot)?).await?;
     }
+    let own = occurrence.unwrap_or_else(|| text.clone());
     // The library warns of an earlier run only for periods and schedules.
     if let (Some(attempt), SlotState::Open(_)) = (running.filter(|attempt| attempt.slot() != own), &state) {
         let name = &run.name;
@@ -219,7 +243,7 @@ async fn check(lock: &Lock, run: &Run, slot: &Slot) -> Result<SlotState, leaseho
         let host = attempt.holder().host().unwrap_or("another host");
         warn!(target: SCHEDULE, lock = name, "{name} cannot start for {own}: the run for {other} on {host} still holds the lock");
     }
-    Ok(state)
+    Ok(Some(state))
 }
 
 /// The limit of `--wait`, which covers all waits together.
@@ -239,7 +263,7 @@ async fn connect_and_check(
     settings: &Settings,
     run: &Run,
     slot: &Slot,
-) -> Result<(Client, Wait, Result<SlotState, leasehold::Error>), Failure> {
+) -> Result<(Client, Wait, Checked), Failure> {
     let (client, limit) = acquire::connect(settings, run.lock_options.wait_limit()).await?;
     let mut lock = client.lock(&run.name)?;
     if let Some(label) = settings.label(&run.lock_options.hold) {
@@ -248,7 +272,13 @@ async fn connect_and_check(
     let wait = Wait { limit, started: Instant::now() };
     loop {
         let may_wait = || run.lock_options.wait.is_some() && CONNECT_RETRY_DELAY < wait.remaining();
-        match check(&lock, run, slot).await {
+        let checked = async {
+            if let Some(schedule) = slot.schedule() {
+                slow_clock::wait(&lock, run, schedule, wait.remaining()).await?;
+            }
+            check(&lock, run, slot).await
+        };
+        match checked.await {
             Err(error) if error.is_temporary() && may_wait() => debug!("waiting for the server: {error}"),
             state => return Ok((client, wait, state)),
         }

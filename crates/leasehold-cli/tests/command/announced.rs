@@ -51,7 +51,7 @@ async fn a_node_that_names_itself_by_another_address_than_its_peers_is_listed() 
         output.out
     };
     let name = cluster.name_on(node, "a").await;
-    call(&["run", &name, "--slot=x", "true"]).await;
+    call(&["run", &name, "--slot=x", "--retention=1d", "true"]).await;
     call(&["acquire", &name]).await;
     for (setting, value) in
         [("cluster-announce-hostname", "localhost"), ("cluster-preferred-endpoint-type", "hostname")]

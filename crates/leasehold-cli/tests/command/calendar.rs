@@ -183,9 +183,9 @@ async fn a_hung_run_is_reported_by_the_later_occurrences_even_when_quiet() {
 #[tokio::test]
 async fn a_hung_run_is_reported_by_another_named_slot() {
     let Some(calendar) = Calendar::start().await else { return };
-    let _hung = calendar.hang(&["--slot", "monday"]).await;
+    let _hung = calendar.hang(&["--slot", "monday", "--retention=1d"]).await;
     for (slot, warns) in [("monday", false), ("tuesday", true)] {
-        let output = calendar.run(&["--slot", slot, "-n", "-E", "0"], "true").await;
+        let output = calendar.run(&["--slot", slot, "--retention=1d", "-n", "-E", "0"], "true").await;
         assert_eq!(output.err.contains("the run for monday"), warns, "{output:?}");
     }
 }
@@ -219,11 +219,11 @@ async fn show_tells_a_failure_from_a_job_that_never_started_and_from_a_wrong_nam
 async fn the_zone_of_the_host_is_the_default_and_a_disagreement_is_reported() {
     let Some(calendar) = Calendar::start().await else { return };
     calendar.set("2027-03-01T12:00:00Z").await;
-    for (zone, slot, warns) in
-        [("Asia/Tokyo", "2027-02-28T17:00:00Z\n", false), ("UTC", "2027-03-01T02:00:00Z\n", true)]
-    {
-        let output =
-            execute(calendar.command(&["--cron", "0 2 * * *"], "echo $LOCK_SLOT").env("TZ", zone)).await;
+    for (cron, zone, slot, warns) in [
+        ("0 2 * * *", "Asia/Tokyo", "2027-02-28T17:00:00Z\n", false),
+        ("0 3 * * *", "UTC", "2027-03-01T03:00:00Z\n", true),
+    ] {
+        let output = execute(calendar.command(&["--cron", cron], "echo $LOCK_SLOT").env("TZ", zone)).await;
         assert_eq!(
             (&*output.out, output.err.contains("in Asia/Tokyo on the server")),
             (slot, warns),
@@ -240,14 +240,14 @@ async fn every_way_to_fail_uses_an_attempt_and_leaves_a_record() {
         ("signal", &[][..], "kill -9 $$", 137, "killed by signal 9"),
         ("hung", &["--max-hold", "200ms"], "exec sleep 600", 124, "--max-hold"),
     ] {
-        let options = [options, &["--slot", slot, "--attempts", "1"]].concat();
+        let options = [options, &["--slot", slot, "--retention=1d", "--attempts", "1"]].concat();
         let output = calendar.run(&options, job).await;
         assert!(output.code == Some(code) && output.err.contains(cause), "{output:?}");
         assert!(last_failure().await["error"].as_str().unwrap().contains(cause));
         assert_eq!(calendar.run(&options, "true").await.code, Some(76));
     }
 
-    let options = ["--slot", "crash", "--attempts", "1"];
+    let options = ["--slot", "crash", "--retention=1d", "--attempts", "1"];
     let crashed = calendar.hang(&options).await;
     send(pid(&crashed), Signal::KILL);
     let next = calendar.run(&options, "true").await;
@@ -297,7 +297,7 @@ async fn bad_input_exits_64_before_anything_is_written() {
         (&["run", "a", "--once-per", "1d", "--tz", "UTC"], "cannot be used with"),
         (&["run", "a", "--slot", ""], "empty"),
         (&["run", "a", "--slot", &long], "at most 256"),
-        (&["run", "a", "--slot", "x", "--attempts", "0"], "at least 1"),
+        (&["run", "a", "--slot", "x", "--retention=1d", "--attempts", "0"], "at least 1"),
         (&["run", "a", "--attempts", "2"], "--cron"),
         (&["run", "a", "--force"], "--cron"),
         (&["run", "a", "--tz", "UTC"], "--cron"),

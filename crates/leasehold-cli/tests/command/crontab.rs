@@ -66,7 +66,7 @@ async fn after_retry_the_unchanged_line_runs_once_on_three_hosts() {
 #[tokio::test]
 async fn the_message_of_76_names_the_retry_of_its_own_named_slot() {
     let server = Server::start().await;
-    let run = |slot| ["run", "deploy", slot, "--attempts=1", "false"];
+    let run = |slot| ["run", "deploy", slot, "--retention=1d", "--attempts=1", "false"];
     for slot in ["--slot=v 1", "--slot=v2"] {
         expect(&server, &run(slot), 1).await;
     }
@@ -105,7 +105,7 @@ async fn a_job_that_cannot_start_uses_no_attempt_and_says_what_to_type() {
     assert!(!dir.join("backup.gz").exists());
     assert_eq!(expect(&server, &[&run[..], &["-c", "echo $LOCK_ATTEMPT"]].concat(), 0).await.out, "1\n");
     // A host that has nothing to do needs no program.
-    expect(&server, &[&run[..], &["/nonexistent"]].concat(), 0).await;
+    expect(&server, &[&run[..], &["--polling", "/nonexistent"]].concat(), 0).await;
 }
 
 #[tokio::test]
@@ -189,8 +189,9 @@ async fn a_job_that_one_host_cannot_start_is_running_while_another_host_runs_tha
         ("other-slot", "/nonexistent", 127, "tuesday", "failed"),
         ("failed-attempt", "exit 3", 3, "monday", "failed"),
     ] {
-        expect(&server, &["run", name, "--slot", "monday", "-c", failing_job], code).await;
-        let arguments = ["run", name, "--slot", running_slot, "-c", "echo started; exec sleep 600"];
+        expect(&server, &["run", name, "--slot", "monday", "--retention=1d", "-c", failing_job], code).await;
+        let arguments =
+            ["run", name, "--slot", running_slot, "--retention=1d", "-c", "echo started; exec sleep 600"];
         let mut other_host = leasehold(&server, &arguments).spawn().unwrap();
         read_until(&mut other_host.stdout, "started").await;
 
@@ -269,6 +270,6 @@ async fn a_line_that_does_not_need_a_program_by_its_first_word_runs() {
     for line in
         ["cd / && true", "A=1 true", "./none || true", "./none; true", "./none & true", "f () (true) && f"]
     {
-        expect(&server, &["run", "a", "--slot", line, "-c", line], 0).await;
+        expect(&server, &["run", "a", "--slot", line, "--retention=1d", "-c", line], 0).await;
     }
 }

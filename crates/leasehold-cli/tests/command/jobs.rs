@@ -18,7 +18,7 @@ async fn jobs(server: &Server, arguments: &[&str]) -> Output {
 
 async fn succeed(server: &Server, names: &[&str]) {
     let client = client(server).await;
-    let slot = Slot::named("x").unwrap();
+    let slot = Slot::named("x", std::time::Duration::from_secs(7 * 86_400)).unwrap();
     for name in names {
         let _ = client.lock(name).unwrap().once(&slot, async |_| Ok::<_, ()>(())).await.unwrap();
     }
@@ -72,7 +72,8 @@ async fn a_nested_success_does_not_hide_the_failures_and_crashes_of_its_job() {
         calendar.set(&format!("2027-03-0{day}T02:00:00Z")).await;
         let crash = CancellationToken::new();
         let work = async |held: leasehold::Held| {
-            let customer = Slot::named(&format!("customer {day}")).unwrap();
+            let customer =
+                Slot::named(&format!("customer {day}"), std::time::Duration::from_secs(7 * 86_400)).unwrap();
             let nested = Box::pin(lock.once(&customer, async |_| Ok::<_, leasehold::Error>(())));
             assert_eq!(held.scope(nested).await.unwrap().into_result().unwrap(), Some(()));
             if crashes {
@@ -109,7 +110,7 @@ async fn finds_every_name_of_its_prefix_and_jobs_with_only_a_last_success() {
     // Without a prefix, the name `{a}` is only a hash tag.
     let bare =
         async |arguments: &[&str]| execute(&mut leasehold_at(&server.admin_url(), "", arguments)).await;
-    bare(&["run", "{a}", "--slot", "x", "false"]).await;
+    bare(&["run", "{a}", "--slot", "x", "--retention=1d", "false"]).await;
     assert_eq!(bare(&["jobs", "--json"]).await.names().last().unwrap(), "{a}");
     assert_eq!(jobs(&server, &[]).await.code, Some(0));
 }
@@ -181,8 +182,10 @@ async fn a_paused_job_is_skipped_until_it_is_resumed_or_the_pause_ends() {
     assert_eq!(command(&["pause", "report", "--for=0s"]).await.code, Some(64));
     assert_eq!(command(&["pause", "report", "--reason=migration"]).await.code, Some(0));
     calendar.set("2027-03-02T01:00:00Z").await;
-    for (slot, code) in [("--cron=@daily", 0), ("--once-per=1h", 0), ("--slot=x", 75)] {
-        let output = calendar.run(&[slot, "--summary-fd=1"], "false").await;
+    for (slot, code) in
+        [(&["--cron=@daily"][..], 0), (&["--once-per=1h"], 0), (&["--slot=x", "--retention=1d"], 75)]
+    {
+        let output = calendar.run(&[slot, &["--summary-fd=1"]].concat(), "false").await;
         assert!(output.code == Some(code) && output.err.contains("migration"), "{output:?}");
         assert_eq!(output.json_lines()[0]["paused"], true);
     }
@@ -191,7 +194,7 @@ async fn a_paused_job_is_skipped_until_it_is_resumed_or_the_pause_ends() {
     assert!(command(&["show", "report"]).await.out.contains("until it is resumed: \"migration\""));
     let metrics = command(&["jobs", "--prometheus"]).await;
     assert!(metrics.code == Some(0) && metrics.out.contains("paused{name=\"report\"} 1"), "{metrics:?}");
-    assert_eq!(calendar.run(&["--slot=x", "--force"], "echo ran").await.out, "ran\n");
+    assert_eq!(calendar.run(&["--slot=x", "--retention=1d", "--force"], "echo ran").await.out, "ran\n");
 
     assert_eq!(command(&["resume", "report"]).await.code, Some(0));
     assert_eq!(calendar.run_at("2027-03-03T00:00:00Z", &["--cron=@daily"]).await, "2027-03-03T00:00:00Z 1");

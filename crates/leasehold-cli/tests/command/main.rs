@@ -31,6 +31,7 @@ mod operator;
 mod output;
 mod pause;
 mod redisson;
+mod repeats;
 mod replaced_url;
 mod replicas;
 mod saved_files;

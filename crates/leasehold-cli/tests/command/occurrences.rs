@@ -12,13 +12,22 @@ const NIGHT: &str = "2027-05-17T00:00:00Z";
 async fn a_time_in_slot_selects_its_occurrence_or_is_told_why_not() {
     let Some(calendar) = Calendar::start().await else { return };
     let unscheduled = "2027-05-15T02:00+02:00";
-    assert_eq!(calendar.run_at(NIGHT, &["--slot", unscheduled]).await, format!("{unscheduled} 1"));
+    assert_eq!(
+        calendar.run_at(NIGHT, &["--slot", unscheduled, "--retention=1d"]).await,
+        format!("{unscheduled} 1")
+    );
     calendar.run_at(NIGHT, &BERLIN).await;
-    let run = async |name| calendar.run(&["--slot", name], "printf %s \"$LOCK_SLOT\"").await;
+    let run =
+        async |name| calendar.run(&["--slot", name, "--retention=1d"], "printf %s \"$LOCK_SLOT\"").await;
     // The library takes every name literally.
     let lock = client(&calendar.server).await.lock("report").unwrap();
     let literal = "2027-05-16T02:00+02:00";
-    let _ = lock.once(&Slot::named(literal).unwrap(), async |_| Ok::<_, ()>(())).await.unwrap();
+    let _ = lock
+        .once(&Slot::named(literal, std::time::Duration::from_secs(7 * 86_400)).unwrap(), async |_| {
+            Ok::<_, ()>(())
+        })
+        .await
+        .unwrap();
     for closed in [
         literal,
         "2027-05-17T02:00:00+02:00",
@@ -60,7 +69,7 @@ async fn a_timer_that_disagrees_with_the_schedule_is_reported_even_when_quiet() 
         assert_eq!((output.code, output.err.contains("--tz")), (Some(0), warns), "{zone}: {output:?}");
     }
     calendar.set("2027-05-18T00:00:00Z").await;
-    let late = calendar.run(&BERLIN[..2], "false").await;
+    let late = calendar.run(&BERLIN[..2], "true").await;
     assert!(late.code == Some(0) && late.err.contains("was 22 h 00 m ago"), "{late:?}");
 }
 

@@ -199,7 +199,13 @@ async fn occurrence_that_is_run_by_its_name_stays_closed_until_the_next() {
     let timer = ["run", "a", "--cron=@yearly", "--tz=UTC", "false"];
     clock.set(&server, humantime::parse_rfc3339("2031-01-01T00:00:00Z").unwrap()).await;
     expect(&server, server.prefix(), &timer, 1).await;
-    expect(&server, server.prefix(), &["run", "a", "--slot=2031-01-01T00:00:00Z", "true"], 0).await;
+    expect(
+        &server,
+        server.prefix(),
+        &["run", "a", "--slot=2031-01-01T00:00:00Z", "--retention=1d", "true"],
+        0,
+    )
+    .await;
     clock.set(&server, humantime::parse_rfc3339("2031-12-01T00:00:00Z").unwrap()).await;
     expect(&server, server.prefix(), &timer, 0).await;
 }

@@ -64,7 +64,7 @@ async fn show_keeps_a_pause_that_has_ended() {
 async fn a_failed_job_passes_the_check_only_while_it_is_paused() {
     let Some(calendar) = Calendar::start().await else { return };
     let name = "-it's $HOME";
-    expect(&calendar, &["run", "--slot=x", "-c", "false", "--", name], 1).await;
+    expect(&calendar, &["run", "--slot=x", "--retention=1d", "-c", "false", "--", name], 1).await;
     let paused = expect(&calendar, &["pause", "--", name], 0).await;
     assert_says(&paused.err, &[r#"`leasehold resume -- '-it'"'"'s $HOME'`"#]);
     assert_says(&expect(&calendar, &["jobs"], 0).await.out, &["failed, paused"]);

@@ -63,14 +63,18 @@ async fn readers_run_together_and_a_plain_run_queues_as_their_writer() {
 async fn run_with_a_slot_queues_behind_readers() {
     let server = Server::start().await;
     let reader = running(&server, &["--shared"]).await;
-    let mut job = waiting(&server, &["--slot", "monday"]).await;
+    let mut job = waiting(&server, &["--slot", "monday", "--retention=1d"]).await;
     let mut late_reader = waiting(&server, &["--shared"]).await;
     finish(reader).await;
     read_until(&mut job.stdout, "started").await;
     assert!(execute(&mut leasehold(&server, &["show", "a"])).await.out.contains("running"));
     finish(job).await;
     read_until(&mut late_reader.stdout, "started").await;
-    let again = execute(&mut leasehold(&server, &["run", "a", "--slot", "monday", "echo", "again"])).await;
+    let again = execute(&mut leasehold(
+        &server,
+        &["run", "a", "--slot", "monday", "--retention=1d", "echo", "again"],
+    ))
+    .await;
     assert_eq!((again.code, again.out.as_str()), (Some(0), ""));
     finish(late_reader).await;
 }

@@ -206,7 +206,8 @@ async fn a_later_second_signal_is_forwarded_once() {
 async fn a_job_that_exits_before_run_reads_the_same_signal_has_not_succeeded() {
     let server = Server::start().await;
     let job = "trap 'exit 0' TERM; echo started; while :; do sleep 0.05; done";
-    let mut run = leasehold(&server, &["run", "a", "--slot", "one", "-c", job]).spawn().unwrap();
+    let mut run =
+        leasehold(&server, &["run", "a", "--slot", "one", "--retention=1d", "-c", job]).spawn().unwrap();
     read_until(&mut run.stdout, "started\n").await;
     let watchdog = only_child(pid(&run));
     send(pid(&run), Signal::STOP);

@@ -72,7 +72,7 @@ async fn waiting_job_starts_after_a_clean_up_of_several_leases() {
 #[tokio::test]
 async fn stopped_job_has_failed_even_if_it_exits_with_0() {
     let server = Server::start().await;
-    let (run, _) = start(&server, &["--slot", "monday"], &job("true")).await;
+    let (run, _) = start(&server, &["--slot", "monday", "--retention=1d"], &job("true")).await;
     expect(&server, &["stop", "a", "--reason", "maintenance", "--wait=1m"], 0).await;
     assert_eq!(wait_for_exit(run).await.code, Some(143));
     let status = client(&server).await.lock("a").unwrap().job_status().await.unwrap().unwrap();
@@ -82,9 +82,11 @@ async fn stopped_job_has_failed_even_if_it_exits_with_0() {
 /// Kubernetes starts the same line again when a job has failed.
 #[tokio::test]
 async fn stopped_run_is_repeated_only_on_request() {
-    for slot in ["--slot=monday", "--cron=@yearly", "--once-per=8000h"] {
+    for slot in [["--slot=monday", "--retention=1d"], ["--cron=@yearly", "--tz=UTC"], ["--once-per", "8000h"]]
+    {
+        let [slot, detail] = slot;
         let server = Server::start().await;
-        let (run, _) = start(&server, &[slot, "--attempts=3"], &job("true")).await;
+        let (run, _) = start(&server, &[slot, detail, "--attempts=3"], &job("true")).await;
         let paused = expect(&server, &["pause", "a"], 0).await;
         assert!(paused.err.contains("is in progress and continues; `leasehold stop a`"), "{paused:?}");
         let stopped = expect(&server, &["stop", "a", "--wait=1m"], 0).await;
@@ -94,12 +96,12 @@ async fn stopped_run_is_repeated_only_on_request() {
         wait_for_exit(run).await;
         expect(&server, &["resume", "a"], 0).await;
 
-        let again = expect(&server, &["run", "a", slot, "--attempts=3", "echo", "again"], 76).await;
+        let again = expect(&server, &["run", "a", slot, detail, "--attempts=3", "echo", "again"], 76).await;
         assert!(again.out.is_empty() && again.err.contains("so it is not repeated"), "{again:?}");
         expect(&server, &["retry", "a"], 0).await;
-        assert_eq!(expect(&server, &["run", "a", slot, "echo", "again"], 0).await.out, "again\n");
+        assert_eq!(expect(&server, &["run", "a", slot, detail, "echo", "again"], 0).await.out, "again\n");
         assert_eq!(
-            expect(&server, &["run", "a", slot, "--force", "echo", "forced"], 0).await.out,
+            expect(&server, &["run", "a", slot, detail, "--force", "echo", "forced"], 0).await.out,
             "forced\n"
         );
     }
@@ -118,11 +120,15 @@ async fn job_behind_a_shell_cleans_up_for_longer_than_linger() {
 #[tokio::test]
 async fn success_stands_if_only_leftover_processes_are_stopped() {
     let server = Server::start().await;
-    let (mut run, _) = start(&server, &["--slot", "monday", "--linger", "10m"], "echo; sleep 600 &").await;
+    let (mut run, _) =
+        start(&server, &["--slot", "monday", "--retention=1d", "--linger", "10m"], "echo; sleep 600 &").await;
     read_until(&mut run.stderr, "the job has exited").await;
     expect(&server, &["stop", "a"], 0).await;
     assert_eq!(wait_for_exit(run).await.code, Some(0));
-    assert_eq!(expect(&server, &["run", "a", "--slot", "monday", "echo", "again"], 0).await.out, "");
+    assert_eq!(
+        expect(&server, &["run", "a", "--slot", "monday", "--retention=1d", "echo", "again"], 0).await.out,
+        ""
+    );
 }
 
 #[tokio::test]

@@ -35,6 +35,8 @@ impl Lock {
         wait fn last_success() -> Option<Success>;
         /// Reads the state of the job that runs in this lock's slots.
         wait fn job_status() -> Option<JobStatus>;
+        /// Reads the clock of the server that has this lock.
+        wait fn server_time() -> std::time::SystemTime;
         /// Records the schedule or period of `slot` without running the job.
         wait fn register_job(slot: &Slot) -> JobStatus;
         /// Gives a failed or stopped slot one more attempt.

@@ -3,6 +3,7 @@
 use super::field::{Dialect, Field};
 use super::pattern::Pattern;
 use super::text::quoted;
+use super::weekdays;
 use super::zone::Zone;
 use crate::base::text::clean;
 use crate::types::error::Error;
@@ -57,24 +58,15 @@ impl Expression {
         Ok(Self { text, pattern, zone })
     }
 
-    /// Warns if the days of the week have another meaning in Quartz, whose expressions look the same.
-    pub(super) fn warn_of_weekday_numbers(&self) {
-        let Some(field) = self.text.split(' ').nth(5) else { return };
-        let has_number = |item: &str| {
-            item.starts_with("*/")
-                || item.chars().take_while(|c| !"#/".contains(*c)).any(|c| c.is_ascii_digit())
-        };
-        let days =
-            pattern(&["0", "0", "0", "*", "*", field]).map(|pattern| pattern.weekdays()).unwrap_or_default();
-        if field.split(',').any(has_number) && days.len() < 7 {
-            tracing::warn!(
-                target: "leasehold::schedule",
-                "in {}, {field} selects {}, as in Spring; Quartz and the cron crate count from 1 for Sunday, so write \
-                 the days as names",
-                quoted(&self.text),
-                days.join(", "),
-            );
-        }
+    /// Fails if the days of the week have another meaning in Quartz, whose expressions look the same.
+    pub(super) fn refuse_weekday_numbers(self) -> Result<Self, Error> {
+        let Some(field) = self.text.split(' ').nth(5) else { return Ok(self) };
+        let Some([spring, quartz]) = weekdays::ambiguous_readings(field) else { return Ok(self) };
+        Err(Error::invalid(format!(
+            "the cron expression {} is ambiguous: {field} means {spring} in Spring, but {quartz} in Quartz and the \
+             cron crate; write the days as names",
+            quoted(&self.text)
+        )))
     }
 }
 

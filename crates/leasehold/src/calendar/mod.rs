@@ -11,6 +11,7 @@ mod search;
 #[cfg(test)]
 mod tests;
 mod text;
+mod weekdays;
 mod zone;
 
 use std::fmt;
@@ -73,8 +74,8 @@ use crate::types::error::Error;
 /// | Day of month `*/2`, day of week `FRI` | Fridays with an odd date: if a day field starts with `*`, both must match | The same |
 /// | Day of week `*/2` | Sunday, Tuesday, Thursday, Saturday | Monday, Wednesday, Friday, Sunday |
 ///
-/// Quartz numbers the days of the week differently, from 1 for Sunday. Numbers in six fields therefore draw a
-/// warning that names the days. Use names to avoid it.
+/// Quartz numbers the days of the week differently, from 1 for Sunday. With six fields, write the days as names.
+/// Numbers are an error if Quartz would select other days for them.
 ///
 /// # Clock changes
 ///
@@ -101,6 +102,8 @@ struct Inner {
     pattern: Pattern,
     zone: Zone,
     fingerprint: String,
+    /// Nobody has named the zone, so it is the host's.
+    has_host_zone: bool,
 }
 
 impl Schedule {
@@ -111,8 +114,7 @@ impl Schedule {
     /// Returns [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the expression is malformed, never occurs or is
     /// longer than 256 bytes, if the zone is unknown, or if a `CRON_TZ=` prefix names a different zone.
     pub fn new(expression: &str, zone: &str) -> Result<Self, Error> {
-        let expression = Expression::parse(expression)?;
-        expression.warn_of_weekday_numbers();
+        let expression = Expression::parse(expression)?.refuse_weekday_numbers()?;
         let zone = Zone::named(zone)?;
         if let Some(prefix) = &expression.zone
             && prefix.identity != zone.identity
@@ -131,18 +133,23 @@ impl Schedule {
     /// `/etc/localtime`, and UTC. `TZ` can hold a name, the path of a zone file or a POSIX rule. Prefer
     /// [`new`](Self::new) if the hosts of one job can be in different zones.
     ///
+    /// Without a prefix, the job does not run on this host while its record has the same expression in a zone with other
+    /// occurrences. [`Lock::once`](crate::Lock::once) then fails, and a scheduler logs an error and keeps checking. To
+    /// move a job to another zone, name that zone.
+    ///
     /// # Errors
     ///
     /// Returns [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the expression is invalid, as for
     /// [`new`](Self::new), or if `TZ` or `/etc/localtime` is present but is not a time zone.
     pub fn local(expression: &str) -> Result<Self, Error> {
-        let mut expression = Expression::parse(expression)?;
-        expression.warn_of_weekday_numbers();
-        let zone = expression.zone.take().map_or_else(host::zone, Ok)?;
-        Ok(Self::assemble(expression, zone))
+        let mut expression = Expression::parse(expression)?.refuse_weekday_numbers()?;
+        if let Some(zone) = expression.zone.take() {
+            return Ok(Self::assemble(expression, zone));
+        }
+        Ok(Self::assemble(expression, host::zone()?).in_host_zone())
     }
 
-    /// Recreates the schedule in a job's record, without any warning.
+    /// Recreates the schedule in a job's record, where days of the week may be numbers.
     pub(crate) fn from_record(expression: &str, zone: &str) -> Result<Self, Error> {
         Ok(Self::assemble(Expression::parse(expression)?, Zone::named(zone)?))
     }
@@ -154,7 +161,22 @@ impl Schedule {
         hash.update(&zone.identity);
         let mut fingerprint = hash.digest().to_string();
         fingerprint.truncate(16);
-        Self(Arc::new(Inner { expression: text, pattern, zone, fingerprint }))
+        Self(Arc::new(Inner { expression: text, pattern, zone, fingerprint, has_host_zone: false }))
+    }
+
+    /// Marks the zone as the host's default.
+    pub(crate) fn in_host_zone(mut self) -> Self {
+        Arc::make_mut(&mut self.0).has_host_zone = true;
+        self
+    }
+
+    pub(crate) fn has_host_zone(&self) -> bool {
+        self.0.has_host_zone
+    }
+
+    /// Returns `true` if `expression` selects the same local times as this schedule.
+    pub(crate) fn has_local_times_of(&self, expression: &str) -> bool {
+        Expression::parse(expression).is_ok_and(|other| Self::assemble(other, self.0.zone.clone()) == *self)
     }
 
     /// Returns the expression as written, with single spaces and without surrounding quotes or a zone prefix.

@@ -102,14 +102,14 @@ impl Pattern {
         })
     }
 
-    /// Returns the names of the days of the week that are selected in any January.
-    pub(super) fn weekdays(&self) -> Vec<String> {
+    /// Returns the days of the week that are selected in any January, from 0 for Sunday.
+    pub(super) fn weekdays(&self) -> Vec<usize> {
         let selects = |weekday| {
             (0..7).any(|first| {
                 (1..=31).any(|day| (first + day - 1) % 7 == weekday && self.days[0][first] >> day & 1 == 1)
             })
         };
-        (0..7).filter(|weekday| selects(*weekday)).map(|weekday| format!("{:?}", WEEK[weekday])).collect()
+        (0..7).filter(|weekday| selects(*weekday)).collect()
     }
 
     pub(super) fn is_empty(&self) -> bool {

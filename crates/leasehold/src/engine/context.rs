@@ -70,6 +70,9 @@ pub(crate) struct Context {
     /// Limits how often the client warns that a call was dropped while the user's code ran under its hold.
     pub(super) abandoned_work: Mutex<WarningLimit>,
     pub(super) release_delays: Mutex<ReleaseDelays>,
+    /// The lock and the occurrence that each scheduler has last reached.
+    #[cfg(feature = "schedule")]
+    pub(crate) reached_slots: Mutex<std::collections::HashSet<(Arc<str>, std::time::SystemTime)>>,
     /// Limits how often the client warns that work continues beside the spawned work that it has started.
     pub(super) detached_work: Mutex<WarningLimit>,
     /// Limits how often the client warns that it has given up a background release.
@@ -125,6 +128,8 @@ impl Context {
             lateness: Mutex::default(),
             abandoned_work: Mutex::default(),
             release_delays: Mutex::default(),
+            #[cfg(feature = "schedule")]
+            reached_slots: Mutex::default(),
             detached_work: Mutex::default(),
             failed_releases: Mutex::default(),
             outage_retries: Mutex::default(),

@@ -250,7 +250,7 @@ impl Held {
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
     /// # async fn main() -> Result<(), leasehold::Error> {
     /// # let client = leasehold::memory::Store::new().client();
-    /// # let (lock, slot) = (client.lock("report")?, leasehold::Slot::named("today")?);
+    /// # let (lock, slot) = (client.lock("report")?, leasehold::Slot::named("today", std::time::Duration::from_secs(90 * 24 * 3600))?);
     /// let result = lock.once(&slot, async |held| {
     ///     write_report().await.inspect_err(|error| held.describe_failure(error))
     /// }).await?;

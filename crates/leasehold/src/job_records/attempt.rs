@@ -14,7 +14,7 @@ use crate::types::busy::ClientHolder;
 /// # async fn main() -> Result<(), leasehold::Error> {
 /// # let client = leasehold::memory::Store::new().client();
 /// # let lock = client.lock("report")?;
-/// let slot = leasehold::Slot::named("2031-05")?;
+/// let slot = leasehold::Slot::named("2031-05", std::time::Duration::from_secs(90 * 24 * 3600))?;
 /// lock.once(&slot, async |held| {
 ///     let attempt = held.slot_attempt().expect("the work runs in a slot");
 ///     println!("invoices for {}, attempt {}", attempt.slot(), attempt.number());

@@ -28,7 +28,9 @@ pub(crate) struct FixedSlot {
     pub(crate) next_run: Option<NextRun>,
     pub(crate) rules: Rules,
     pub(crate) retention: Duration,
-    pub(super) keep_job: Duration,
+    pub(crate) keep_job: Duration,
+    /// Stored with the success.
+    pub(crate) tag: Option<u64>,
 }
 
 impl FixedSlot {

@@ -27,13 +27,14 @@ const RETRY_DELAYS: RangeInclusive<Duration> = Duration::ZERO..=DAY.saturating_m
 /// use leasehold::Slot;
 ///
 /// let quarter_hour = Slot::every(Duration::from_secs(15 * 60))?;
-/// let invoices = Slot::named("2031-05")?.retention(Duration::from_secs(90 * 24 * 3600))?;
+/// let invoices = Slot::named("2031-05", Duration::from_secs(90 * 24 * 3600))?;
 /// # Ok::<(), leasehold::Error>(())
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Slot {
     kind: SlotKind,
-    retention: Option<Duration>,
+    retention: Duration,
+    tag: Option<u64>,
     pub(crate) rules: Rules,
     /// Replaces the server's time in the choice of a period or an occurrence.
     time: Option<ServerTime>,
@@ -50,23 +51,26 @@ enum SlotKind {
 impl Slot {
     fn new(kind: SlotKind, attempts: u32) -> Self {
         let rules = Rules { attempts, retry_after: Duration::ZERO, force: false, loop_time: None };
-        Self { kind, retention: None, rules, time: None }
+        Self { kind, retention: DAY, tag: None, rules, time: None }
     }
 
     /// Returns the slot with this name, such as a date or the time for which a scheduler started the job.
     ///
-    /// Each lock has its own slots. The record of a success is kept for 7 days.
+    /// Each lock has its own slots. The server remembers a success for `retention`, and **after that the work can run
+    /// again.** Choose a time that outlasts every call with this name, but ends before the name is meant to be reused.
+    /// The [status of the job](crate::Lock::job_status) is kept as long.
     ///
     /// With the `schedule` feature, a name such as `2031-05-17T02:00:00Z` that is an occurrence of the job's
     /// [recorded schedule](crate::JobStatus::schedule) counts as that occurrence. Use this to make up for a missed run.
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `name` is empty or longer than 256 bytes.
-    pub fn named(name: &str) -> Result<Self, Error> {
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `name` is empty or longer than 256 bytes, or if `retention`
+    /// is below 1 s or above 10 years.
+    pub fn named(name: &str, retention: Duration) -> Result<Self, Error> {
         match name.len() {
             0 => Err(Error::invalid("the slot's name is empty")),
-            1..=MAX_NAME_BYTES => Ok(Self::new(SlotKind::Named(name.to_owned()), u32::MAX)),
+            1..=MAX_NAME_BYTES => Self::new(SlotKind::Named(name.to_owned()), u32::MAX).retention(retention),
             bytes => Err(Error::invalid(format!(
                 "the slot's name is {bytes} bytes; at most {MAX_NAME_BYTES} are allowed"
             ))),
@@ -185,8 +189,7 @@ impl Slot {
     }
 
     /// Sets how long the success or the attempts of a slot are kept. For a period or an occurrence, it counts from
-    /// the next one if that is later. For a named slot, it also replaces the 30 days for which the
-    /// [status of the job](crate::Lock::job_status) is kept.
+    /// the next one if that is later. For a [named](Self::named) slot, it replaces the time that was given.
     ///
     /// A named slot is open again once its record has expired. A caller that waits for the lock for longer than the
     /// retention gets an error, because it could have missed a success.
@@ -196,7 +199,14 @@ impl Slot {
     /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `retention` is below 1 s or above 10 years.
     pub fn retention(self, retention: Duration) -> Result<Self, Error> {
         limits::check("the retention", retention, RETENTIONS).map_err(Error::invalid)?;
-        Ok(Self { retention: Some(retention), ..self })
+        Ok(Self { retention, ..self })
+    }
+
+    /// Stores a number with the slot's success, which [`Success::tag`](crate::Success::tag) returns. A caller that finds
+    /// the slot closed can then tell which work has closed it. The tag does not select another slot.
+    #[must_use]
+    pub fn tag(self, tag: u64) -> Self {
+        Self { tag: Some(tag), ..self }
     }
 
     /// Returns `true` if [`fix`](Self::fix) uses its argument.
@@ -223,10 +233,7 @@ impl Slot {
                 (SlotId::occurrence(next_run.start), Some(next_run))
             }
         };
-        let (retention, keep_job) = match next_run {
-            Some(_) => (self.retention.unwrap_or(DAY), KEEP_JOB),
-            None => (self.retention.unwrap_or(DAY * 7), self.retention.unwrap_or(KEEP_JOB)),
-        };
-        Ok(FixedSlot { id, next_run, retention, keep_job, rules: self.rules })
+        let keep_job = if next_run.is_some() { KEEP_JOB } else { self.retention };
+        Ok(FixedSlot { id, next_run, retention: self.retention, keep_job, tag: self.tag, rules: self.rules })
     }
 }

@@ -184,6 +184,14 @@ impl JobStatus {
         self.next_run.as_ref().map(|next_run| &*next_run.zone)
     }
 
+    /// Returns the recorded cron schedule, or `None` if the job has none or this host does not know its zone.
+    #[cfg(feature = "schedule")]
+    #[cfg_attr(docsrs, doc(cfg(feature = "schedule")))]
+    #[must_use]
+    pub fn cron_schedule(&self) -> Option<crate::calendar::Schedule> {
+        crate::calendar::Schedule::from_record(self.schedule()?, self.zone()?).ok()
+    }
+
     /// Returns the latest occurrences that were missed. They are recorded when a later occurrence starts; until then,
     /// the job is [overdue](Self::is_overdue).
     #[must_use]

@@ -79,6 +79,7 @@ pub struct Ran<T> {
 pub struct Success {
     pub(crate) slot: SlotId,
     pub(crate) attempt: u32,
+    pub(crate) tag: Option<u64>,
     /// Its `observed_at` is when the success was recorded.
     pub(crate) holder: Box<ClientHolder>,
     pub(crate) read_at: ServerTime,
@@ -113,6 +114,12 @@ impl Success {
     #[must_use]
     pub fn attempt(&self) -> u32 {
         self.attempt
+    }
+
+    /// Returns the [tag](crate::Slot::tag) with which the work ran, if it had one.
+    #[must_use]
+    pub fn tag(&self) -> Option<u64> {
+        self.tag
     }
 
     /// Returns the name of the slot, or `None` if it is a period. The name of an occurrence is its time in UTC.

@@ -5,10 +5,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::warn;
+use tracing::{Level, warn};
 
 use super::open_slot::{Checked, OpenSlot};
-use super::read::SCHEDULE_LOG;
 use crate::backend::api::{Share, SlotOp, Worker};
 use crate::base::Kind;
 use crate::engine::{self, Record};
@@ -90,7 +89,7 @@ impl OpenSlot {
             attempt.missed = missed.filter(|missed| attempt.number == 1 && job.missed == Some(*missed));
             let name = lock.name().escape_debug();
             if let Some(missed) = attempt.missed {
-                warn!(target: SCHEDULE_LOG, lock = lock.name(), "{name} missed {missed}");
+                lock.alert(Level::WARN, &format!("{name} missed {missed}"));
             }
             // A failure without an error text means that its process never recorded a result, as after a crash, so it
             // is logged here. `is_failed` excludes an old failure from which the job has recovered.
@@ -98,7 +97,7 @@ impl OpenSlot {
                 job.last_failure().filter(|failure| job.is_failed() && failure.error.is_none())
             {
                 let slot = crash.attempt.slot();
-                warn!(target: SCHEDULE_LOG, lock = lock.name(), "the last run of {name}, for {slot:?}, failed: {crash}");
+                lock.alert(Level::WARN, &format!("the last run of {name}, for {slot:?}, failed: {crash}"));
             }
             // The attempt is kept, so that it can be recorded as failed later if its result does not reach the server.
             // `resend_failure` skips a failure without an error text, so it is not sent while the work is running.
@@ -240,7 +239,7 @@ impl OpenSlot {
         // No start has recorded the schedule, or made the job due at the following slot.
         if attempt.number == 0 && slot.next_run.is_some() {
             let replaces = records.job.as_ref().is_none_or(|job| job.next_run.is_none());
-            lock.slot_request(SlotOp::Register { slot, replaces, pause: None }).await?;
+            lock.slot_request(SlotOp::Register { slot, replaces, pause: None, success: None }).await?;
         }
         Ok(())
     }

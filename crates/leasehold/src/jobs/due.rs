@@ -10,16 +10,17 @@
 
 use std::time::{Duration, SystemTime};
 
-use tracing::{info, warn};
+use tracing::{Level, info};
 
+use super::claim::Claim;
 use super::job::status;
 use super::open_slot::{OpenSlot, SlotState};
 use super::read::SCHEDULE_LOG;
-use crate::backend::api::SlotOp;
+use crate::backend::api::{SlotOp, SlotRecords};
 use crate::calendar::Schedule;
 use crate::job_records::attempt::Retry;
 use crate::job_records::fixed_slot::timestamp;
-use crate::job_records::{FailedAttempt, JobStatus, Pause, Slot, SlotAttempt, occurrence};
+use crate::job_records::{FailedAttempt, JobStatus, Pause, Slot, SlotAttempt, Success, occurrence};
 use crate::primitives::Lock;
 use crate::types::{Error, ErrorKind};
 
@@ -57,6 +58,11 @@ pub(super) struct Planner {
     due: Option<SystemTime>,
     /// The pause in the latest reply, kept so that `confirm` can restore it if the server loses its data.
     pause: Option<Pause>,
+    /// The same for the latest success of an occurrence.
+    success: Option<Success>,
+    /// The latest occurrence at the time when the loop last reported that the job runs in another zone.
+    refused: Option<SystemTime>,
+    claim: Claim,
 }
 
 impl Planner {
@@ -68,7 +74,18 @@ impl Planner {
         // poll.
         slot.rules.loop_time = Some(poll_interval * 2);
         let max_lateness = Duration::from_secs(3600);
-        Self { lock, max_lateness, slot, schedule, poll_interval, due: None, pause: None }
+        Self {
+            lock,
+            max_lateness,
+            slot,
+            schedule,
+            poll_interval,
+            due: None,
+            pause: None,
+            success: None,
+            refused: None,
+            claim: Claim::default(),
+        }
     }
 
     /// Returns `true` if attempt `number` is the last of several that have no delay between them.
@@ -90,10 +107,18 @@ impl Planner {
     /// The loop waits for the lock if the latest occurrence is open, has an attempt left and is not too late. Otherwise
     /// it sleeps until a retry, the next occurrence or the next poll.
     pub(super) async fn next_step(&mut self) -> Result<Step, Error> {
-        let (job, due) = match self.due {
-            Some(due) => (self.confirm(due).await?, due),
-            None => self.register().await?,
+        let (job, due) = if let Some(due) = self.due {
+            (self.confirm(due).await?, due)
+        } else {
+            let before = self.lock.slot_request(SlotOp::Read(None)).await?;
+            if let Some(step) = self.yield_to_other_zone(before.job.as_ref())? {
+                return Ok(step);
+            }
+            self.register(&before).await?
         };
+        if let Some(step) = self.yield_to_other_zone(Some(&job))? {
+            return Ok(step);
+        }
         // The next `confirm` sends this back, so that a server that has lost its data gets the pause again.
         self.pause.clone_from(&job.pause);
         let now = job.read_at();
@@ -106,6 +131,7 @@ impl Planner {
         if now < due {
             return Ok(Step::Sleep(between(now, due).min(self.poll_interval)));
         }
+        self.claim.reach(&self.lock, occurrence);
         let open = match self.lock.check_slot(&self.slot.clone().at(occurrence)).await {
             Ok(SlotState::Open(open)) => Some(open),
             Err(error) if error.kind() == ErrorKind::Paused => {
@@ -152,23 +178,50 @@ impl Planner {
         Ok(Step::Sleep(Duration::ZERO))
     }
 
+    /// Returns a sleep if the job runs in another zone than this host's default. Logs that once for each occurrence.
+    fn yield_to_other_zone(&mut self, job: Option<&JobStatus>) -> Result<Option<Step>, Error> {
+        let (Some(job), Err(error)) = (job, self.lock.check_host_zone(&self.schedule, job)) else {
+            return Ok(None);
+        };
+        let (latest, next) = self.occurrences_around(job.read_at())?;
+        if self.refused.replace(latest) != Some(latest) {
+            let name = self.lock.name().escape_debug();
+            self.lock.alert(Level::ERROR, &format!("this host skips {name}: {error}"));
+        }
+        // The loop only reads from now on, and registers again once the record allows that.
+        self.due = None;
+        Ok(Some(Step::Sleep(between(job.read_at(), next).min(self.poll_interval))))
+    }
+
     /// Records that this loop is alive, and returns the job's state. If the record is lost or has another schedule, the
     /// job becomes due at the first occurrence from `due`.
-    async fn confirm(&self, due: SystemTime) -> Result<JobStatus, Error> {
+    async fn confirm(&mut self, due: SystemTime) -> Result<JobStatus, Error> {
         // Registering a slot makes the job due at the following occurrence, so `at` selects the last one before `due`.
         // `fix` computes that slot's ID and `next_run`. Its argument is unused here, because `at` has set the time.
         let slot = self.slot.clone().at(due - MICROSECOND).fix(due.into())?;
         // `replaces: true` overwrites another schedule in the record, unless another loop is in a run, during which it
         // cannot restore its own schedule. The server stores `pause` only if the record has none. Resuming leaves the
         // ended pause in the record, so this cannot undo it. `None` does not end a pause.
-        let register = SlotOp::Register { slot: &slot, replaces: true, pause: self.pause.as_ref() };
+        let success = self.success.as_ref().filter(|success| success.slot == slot.id);
+        let register =
+            |replaces| SlotOp::Register { slot: &slot, replaces, pause: self.pause.as_ref(), success };
+        // A schedule in the host's zone must not replace the same one in another zone, so it first sees what is recorded.
+        let is_cautious = self.schedule.has_host_zone();
+        let mut records = self.lock.slot_request(register(!is_cautious)).await?;
+        let job = records.job.as_ref();
+        let is_recorded = job.is_some_and(|job| self.recorded_due(job).is_some() && !is_premature(job));
+        if is_cautious && !is_recorded && self.lock.check_host_zone(&self.schedule, job).is_ok() {
+            records = self.lock.slot_request(register(true)).await?;
+        }
+        self.success = records.success.take().or(self.success.take());
         // Registering creates the record if there is none, so the default is not expected to be used.
-        Ok(status(*self.lock.slot_request(register).await?).unwrap_or_default())
+        Ok(status(*records).unwrap_or_default())
     }
 
     /// Registers the loop's schedule. Returns the job's state, and when this loop's first attempt is due.
-    async fn register(&self) -> Result<(JobStatus, SystemTime), Error> {
-        let job = self.lock.register_job(&self.slot).await?;
+    async fn register(&mut self, before: &SlotRecords) -> Result<(JobStatus, SystemTime), Error> {
+        let job = self.lock.register_after(&self.slot, before).await?;
+        self.success.clone_from(&job.success);
         let (latest, next) = self.occurrences_around(job.read_at())?;
         let attempts = [job.running(), job.last_failure().map(FailedAttempt::attempt)];
         // A host with other zone rules has another time for the latest occurrence, and its attempts carry that time.
@@ -225,7 +278,9 @@ impl Planner {
         let name = self.lock.name();
         let limit = humantime::format_duration(self.max_lateness);
         if let Some(missed) = occurrence::between(&self.schedule, first.into(), next.into()) {
-            warn!(target: SCHEDULE_LOG, lock = name, "{} missed {missed}; a run may start at most {limit} late", name.escape_debug());
+            let message =
+                format!("{} missed {missed}; a run may start at most {limit} late", name.escape_debug());
+            self.lock.alert(Level::WARN, &message);
         }
     }
 }
@@ -236,6 +291,11 @@ fn awaits_granted_retry(job: &JobStatus, occurrence: SystemTime) -> bool {
     granted.is_some_and(|failed| failed.scheduled_at() == Some(occurrence))
         && job.running().is_none()
         && job.pause().is_none()
+}
+
+/// Returns `true` if the job's latest slot has not begun. The server then treats the record as having no schedule.
+fn is_premature(job: &JobStatus) -> bool {
+    job.next_run.as_ref().is_some_and(|known| known.is_premature(job.read_at))
 }
 
 /// Returns the time from `earlier` to `later`, or zero if they are in the opposite order.

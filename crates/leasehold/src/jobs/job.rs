@@ -30,7 +30,7 @@ impl Lock {
     /// [`JobStatus`] for an example.
     ///
     /// The first attempt in any slot creates the record. It is kept for 30 days after the job becomes overdue or, for
-    /// named slots, after the last attempt.
+    /// named slots, for their retention.
     ///
     /// # Errors
     ///
@@ -51,6 +51,12 @@ impl Lock {
     #[doc = behaves_like!("Lock::job_status")]
     pub async fn last_success(&self) -> Result<Option<Success>, Error> {
         Ok(self.slot_request(SlotOp::Read(None)).await?.last_success)
+    }
+
+    /// Reads the clock of the server that has this lock, which selects the job's periods and occurrences. Sends one command.
+    #[doc = behaves_like!("Lock::job_status")]
+    pub async fn server_time(&self) -> Result<std::time::SystemTime, Error> {
+        Ok(self.slot_request(SlotOp::Read(None)).await?.read_at.into())
     }
 
     /// Pauses the job on all machines, for `duration` or until it is [resumed](Self::resume_job). Sends two commands.
@@ -130,13 +136,23 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for a named slot. See also [`job_status`](Self::job_status).
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for a named slot, and for a schedule in the host's zone if the job
+    /// runs in another one. See also [`job_status`](Self::job_status).
     ///
     /// # Cancel safety
     ///
     /// After cancellation the schedule may or may not be recorded. Calling this again is safe.
     pub async fn register_job(&self, slot: &Slot) -> Result<JobStatus, Error> {
         let before = self.slot_request(SlotOp::Read(None)).await?;
+        #[cfg(feature = "schedule")]
+        if let Some(schedule) = slot.schedule() {
+            self.check_host_zone(schedule, before.job.as_ref())?;
+        }
+        self.register_after(slot, &before).await
+    }
+
+    /// The second command of `register_job`. `before` is the reply to the first.
+    pub(super) async fn register_after(&self, slot: &Slot, before: &SlotRecords) -> Result<JobStatus, Error> {
         // Registering a slot makes the job due at the following one, so this needs the slot that has begun by the
         // server's time. `at` replaces any time that the caller has set, and keeps `fix` from choosing an occurrence
         // that is about to begin. `fix` then computes the slot's ID, and does not use its own argument.
@@ -148,7 +164,7 @@ impl Lock {
         self.warn_of_other_schedule(&slot, before.job.as_ref());
         // `replaces: true` overwrites another schedule in the record. `pause: None` leaves any pause as it is. Only a
         // scheduler passes one, to restore it after a loss of data.
-        let register = SlotOp::Register { slot: &slot, replaces: true, pause: None };
+        let register = SlotOp::Register { slot: &slot, replaces: true, pause: None, success: None };
         // Registering creates the record if there is none, so the default is not expected to be used.
         Ok(status(*self.slot_request(register).await?).unwrap_or_default())
     }

@@ -16,9 +16,14 @@ pub(crate) mod once;
 #[cfg(feature = "schedule")]
 pub(crate) mod scheduler;
 
+mod alert;
 mod attempt;
 #[cfg(feature = "schedule")]
+mod claim;
+#[cfg(feature = "schedule")]
 mod due;
+#[cfg(feature = "schedule")]
+mod host_zone;
 mod job;
 mod open_slot;
 mod read;

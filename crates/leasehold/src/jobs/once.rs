@@ -55,7 +55,7 @@ impl Lock {
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let client = leasehold::memory::Store::new().client();
     /// # let lock = client.lock("report")?;
-    /// let slot = leasehold::Slot::named("2031-05-17")?;
+    /// let slot = leasehold::Slot::named("2031-05-17", std::time::Duration::from_secs(90 * 24 * 3600))?;
     /// match lock.once(&slot, |held| write_report(held.token())).await?.into_result()? {
     ///     Some(pages) => println!("wrote {pages} pages"),
     ///     None => println!("skipped: the report was already written"),
@@ -77,7 +77,8 @@ impl Lock {
     ///
     /// Give each job a lock name of its own, because jobs that share one have these problems:
     ///
-    /// - Jobs with the same schedule or slot names share their slots. Each slot then runs only one of them, and nothing is logged.
+    /// - Jobs with the same schedule or slot names share their slots. Each slot then runs only one of them. Only two
+    ///   schedulers of one client notice that, and log an error.
     /// - A period of [`Slot::every`] that succeeds only in a nested call counts as missed. The job can then report a lost run,
     ///   and become overdue.
     /// - If a scheduler and a call of this method run concurrently in one scope of their lock, as with `join!`, the

@@ -42,7 +42,8 @@ impl Lock {
     ///
     /// [`ErrorKind::Paused`] if the job is paused or a pause has skipped this occurrence,
     /// [`ErrorKind::Exhausted`] if all attempts of the slot have failed or one was stopped, [`ErrorKind::Invalid`] for a lock of a
-    /// [`QuorumClient`](crate::QuorumClient), and [`ErrorKind::Foreign`] if another value is at a key of the slot or of
+    /// [`QuorumClient`](crate::QuorumClient) or if the job runs in another zone than the host's zone of a local schedule,
+    /// and [`ErrorKind::Foreign`] if another value is at a key of the slot or of
     /// the job. It also fails if the server refuses, or cannot be reached in three attempts.
     ///
     /// # Cancel safety
@@ -132,7 +133,7 @@ pub enum SlotState {
 /// # async fn main() -> Result<(), leasehold::Error> {
 /// # let client = leasehold::memory::Store::new().client();
 /// # let lock = client.lock("report")?;
-/// # let slot = leasehold::Slot::named("today")?;
+/// # let slot = leasehold::Slot::named("today", std::time::Duration::from_secs(90 * 24 * 3600))?;
 /// let leasehold::SlotState::Open(open) = lock.check_slot(&slot).await? else { return Ok(()) };
 /// let guard = lock.acquire().await?;
 /// if let leasehold::Start::Attempt(attempt) = open.start(&guard).await? {

@@ -35,13 +35,17 @@ impl Lock {
             // The schedule of a nested attempt is not that of the job, so there is nothing to compare.
             return Ok(records);
         }
+        #[cfg(feature = "schedule")]
+        if let Some(schedule) = slot.schedule() {
+            self.check_host_zone(schedule, records.job.as_ref())?;
+        }
         // A forced run is a person's one-off rerun. It does not count as a use of its schedule, so it records no
         // conflict.
         if self.warn_of_other_schedule(fixed, records.job.as_ref()) && !slot.rules.force {
             // Record that this schedule is in use. If a host with the other schedule always closes the slots first,
             // this host never starts an attempt, and the job's status would not show the conflict.
             // `replaces: false` keeps the recorded schedule, and `pause: None` leaves any pause as it is.
-            let register = SlotOp::Register { slot: fixed, replaces: false, pause: None };
+            let register = SlotOp::Register { slot: fixed, replaces: false, pause: None, success: None };
             if let Err(error) = self.slot_request(register).await {
                 warn!(lock = self.name(), "cannot record that the schedules differ: {error}");
             }

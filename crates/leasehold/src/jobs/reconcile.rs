@@ -15,7 +15,7 @@ use super::read::SCHEDULE_LOG;
 use crate::backend::api::{SlotOp, SlotRecords};
 use crate::calendar::Schedule;
 use crate::engine::{self, Record};
-use crate::job_records::fixed_slot::{FixedSlot, NextRun, SlotId};
+use crate::job_records::fixed_slot::{FixedSlot, KEEP_JOB, NextRun, SlotId};
 use crate::job_records::{JobStatus, Missed, occurrence, zone_rules};
 use crate::primitives::Lock;
 use crate::types::Error;
@@ -102,6 +102,7 @@ pub(super) fn recognize_occurrence(slot: &mut FixedSlot, records: &SlotRecords) 
         return None;
     }
     slot.next_run = Some(own);
+    slot.keep_job = slot.keep_job.max(KEEP_JOB);
     Some(schedule)
 }
 

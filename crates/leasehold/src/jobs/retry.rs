@@ -23,7 +23,7 @@ impl Lock {
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
     /// # async fn main() -> Result<(), leasehold::Error> {
     /// # let lock = leasehold::memory::Store::new().client().lock("report")?;
-    /// let slot = leasehold::Slot::named("2031-05")?.attempts(1)?;
+    /// let slot = leasehold::Slot::named("2031-05", std::time::Duration::from_secs(90 * 24 * 3600))?.attempts(1)?;
     /// let _ = lock.once(&slot, async |_| Err::<(), _>("the disk is full")).await?;
     ///
     /// assert!(lock.retry_job(None).await?.is_some());

@@ -13,7 +13,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::{MaybeDone, maybe_done};
 use tokio::time::sleep;
-use tracing::{error, info, warn};
+use tracing::{Level, info, warn};
 
 use super::attempt::Start;
 use super::due::{Planner, Step};
@@ -76,13 +76,15 @@ impl Lock {
 /// - A job that has no record on the server, or had another schedule, first runs at the next occurrence.
 /// - If the slot has several [attempts](Slot::attempts), any instance repeats a failed or crashed run until the next
 ///   occurrence, unless the run was [asked to stop](Lock::request_stop). [`Lock::retry_job`] allows one more attempt.
+/// - If the server loses the success of the latest occurrence, a running loop restores it within a minute.
 /// - [`Lock::min_hold`] has no effect, and [`Lock::pause_job`] suspends the job.
 ///
 /// Failures are logged with the target `leasehold::schedule`, and [`Lock::job_status`] reports them. The last failed
 /// attempt of an occurrence is an `ERROR`, unless it was asked to stop or its client was closed. An attempt is also the last
 /// if its retry would not be due before the next occurrence. Other failures are warnings. An attempt whose success
 /// cannot be recorded counts as failed. If a process is killed during a run, the failure is logged only when the job next
-/// runs, as a warning.
+/// runs, as a warning. Without a `tracing` subscriber, failed and missed runs go to standard error, unless a logger of the
+/// `log` crate takes them.
 ///
 /// A run that hangs blocks all later ones, so set [`Lock::max_hold`].
 ///
@@ -234,8 +236,11 @@ impl Scheduler {
         if let Err(error) = &result
             && error.kind() != ErrorKind::Closed
         {
-            let name = self.planner.lock.name();
-            error!(target: SCHEDULE_LOG, lock = name, "the scheduler of {} has stopped: {error}", name.escape_debug());
+            let lock = &self.planner.lock;
+            lock.alert(
+                Level::ERROR,
+                &format!("the scheduler of {} has stopped: {error}", lock.name().escape_debug()),
+            );
         }
         result
     }
@@ -293,11 +298,8 @@ impl Scheduler {
         let context = &held.driver.context;
         let was_ended_on_purpose = held.record.stop().reason().is_some() || context.is_closing();
         let duration = context.now().since(held.record.acquired_at);
-        if self.planner.is_last(attempt, duration) && !was_ended_on_purpose {
-            error!(target: SCHEDULE_LOG, lock = name, "{message}");
-        } else {
-            warn!(target: SCHEDULE_LOG, lock = name, "{message}");
-        }
+        let is_final = self.planner.is_last(attempt, duration) && !was_ended_on_purpose;
+        self.planner.lock.alert(if is_final { Level::ERROR } else { Level::WARN }, &message);
     }
 
     /// Sets how late an occurrence may start, after downtime or while an earlier run holds the lock. The default is one

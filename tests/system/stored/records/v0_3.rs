@@ -16,7 +16,7 @@ fn slot(job: &str, day: u32) -> Slot {
     let slot = match job {
         "failed" => Slot::cron(Schedule::new("0 2 * * *", "Europe/Berlin").unwrap()),
         "recovered" => Slot::every(HOUR).unwrap(),
-        _ => Slot::named("02:00 é").unwrap(),
+        _ => Slot::named("02:00 é", leasehold_tests::WEEK).unwrap(),
     };
     slot.attempts(3).unwrap().retry_after(Duration::ZERO).unwrap().at(UNIX_EPOCH + HOUR * 24 * (18_300 + day))
 }

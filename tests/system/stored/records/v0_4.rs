@@ -122,7 +122,7 @@ async fn stored_records_are_read_as_their_release_read_them() {
 #[tokio::test]
 async fn a_stored_pause_lasts_until_the_job_is_resumed() {
     for (_server, client, _) in restore_all().await {
-        let slot = Slot::named("by hand").unwrap();
+        let slot = Slot::named("by hand", leasehold_tests::WEEK).unwrap();
         for name in ["paused", "paused-for-a-day"] {
             let lock = client.lock(name).unwrap();
             assert_eq!(refusal(&lock, &slot).await, ErrorKind::Paused, "{name}");

@@ -17,7 +17,7 @@ pub(super) async fn record() -> String {
     let client = connect(&server).await;
     let lock = |name| client.lock(name).unwrap();
     for name in JOBS {
-        close(&lock(name), &Slot::named("first").unwrap()).await;
+        close(&lock(name), &Slot::named("first", leasehold_tests::WEEK).unwrap()).await;
         lock(name).pause_job(REASON, Some(HOUR * 24)).await.unwrap();
     }
     assert!(lock("resumed").resume_job().await.unwrap());
@@ -58,7 +58,7 @@ async fn a_stored_pause_keeps_its_reason_after_the_next_run() {
         for (name, is_paused) in [("resumed", false), ("paused-twice", true)] {
             let lock = client.lock(name).unwrap();
             assert_eq!(lock.resume_job().await.unwrap(), is_paused, "{name}");
-            close(&lock, &Slot::named("second").unwrap()).await;
+            close(&lock, &Slot::named("second", leasehold_tests::WEEK).unwrap()).await;
             let job = lock.job_status().await.unwrap().unwrap();
             assert_eq!(job.last_pause().unwrap().reason(), REASON, "{name}");
         }

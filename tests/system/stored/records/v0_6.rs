@@ -12,7 +12,12 @@ const JOBS: [&str; 4] = ["exhausted", "crashed", "delayed", "stopped"];
 
 fn slot(job: &str) -> Slot {
     let attempts = if matches!(job, "delayed" | "stopped") { 2 } else { 1 };
-    Slot::named("02:00 é").unwrap().attempts(attempts).unwrap().retry_after(HOUR).unwrap()
+    Slot::named("02:00 é", leasehold_tests::WEEK)
+        .unwrap()
+        .attempts(attempts)
+        .unwrap()
+        .retry_after(HOUR)
+        .unwrap()
 }
 
 /// Writes each kind of record with the current client, and returns the fields for the file.

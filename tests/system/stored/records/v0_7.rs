@@ -11,7 +11,7 @@ const JOB: &str = "unstarted";
 
 /// Returns a slot whose rules would allow no attempt after any other failure.
 fn slot() -> Slot {
-    Slot::named("02:00 é").unwrap().attempts(1).unwrap().retry_after(HOUR).unwrap()
+    Slot::named("02:00 é", leasehold_tests::WEEK).unwrap().attempts(1).unwrap().retry_after(HOUR).unwrap()
 }
 
 async fn open_slot(client: &Client) -> OpenSlot {

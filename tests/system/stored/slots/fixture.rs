@@ -32,7 +32,7 @@ pub(super) async fn open(server: &Server, call: &Value) -> (Lock, Slot) {
     let duration = |field: &str| call[field].as_u64().map(Duration::from_millis);
     let mut slot = match duration("period_ms") {
         Some(period) => Slot::every(period).unwrap(),
-        None => Slot::named(call["name"].as_str().unwrap()).unwrap(),
+        None => Slot::named(call["name"].as_str().unwrap(), leasehold_tests::WEEK).unwrap(),
     };
     if let Some(retention) = duration("retention_ms") {
         slot = slot.retention(retention).unwrap();

@@ -169,7 +169,7 @@ impl Recorder {
     fn new_slot(&self) -> Slot {
         let mut history = self.lock();
         history.slots += 1;
-        Slot::named(&history.slots.to_string()).unwrap()
+        Slot::named(&history.slots.to_string(), leasehold_tests::WEEK).unwrap()
     }
 
     async fn write(&self, writer: Writer, held: &Held, duration: Duration) {

@@ -49,6 +49,8 @@ pub(crate) enum SlotOp<'a> {
         replaces: bool,
         /// Restored if the server has lost it.
         pause: Option<&'a Pause>,
+        /// The success of `slot`, which is restored if the server has lost it.
+        success: Option<&'a Success>,
     },
     /// Pauses a job that has a record, and keeps the record for `keep`. The reply has the records as they were.
     /// If the job `is_overdue`, that counts as a lost run, because the pause hides it.

@@ -43,7 +43,12 @@ pub(super) fn apply(entry: &mut Entry, shared: &mut Shared, request: &SlotReques
             }
         }
         SlotOp::Fail { slot, failure } => job.fail(slot, failure),
-        SlotOp::Register { slot, replaces, pause } => job.register(entry, slot, replaces, pause),
+        SlotOp::Register { slot, replaces, pause, success } => {
+            if let Some(success) = success {
+                job.restore_success(entry, slot, success);
+            }
+            job.register(entry, slot, replaces, pause);
+        }
         SlotOp::Pause { duration, reason, keep, is_overdue } => {
             let records = job.read(entry, None);
             job.pause(duration, reason, keep, is_overdue);
@@ -64,6 +69,10 @@ pub(super) fn apply(entry: &mut Entry, shared: &mut Shared, request: &SlotReques
         }
     }
     job.read(entry, request.op.slot_id())
+}
+
+fn holds_lock(entry: &Entry, attempt: &SlotAttempt) -> bool {
+    entry.holds.iter().any(|hold| hold.owner.to_string() == attempt.holder.owner)
 }
 
 /// The records of one lock during one request.
@@ -191,7 +200,7 @@ impl Job<'_> {
         let key = self.key(&slot.id);
         let now = self.now;
         let by_loop = self.running(&slot.id).is_some_and(|run| run.by_loop);
-        let success = Success { slot: slot.id.clone(), attempt, holder, read_at: now };
+        let success = Success { slot: slot.id.clone(), attempt, tag: slot.tag, holder, read_at: now };
         let Jobs { successes, attempts, last_successes, .. } = self.records;
         let mut end = slot.success_lifetime().end(now);
         if slot.rules.force {
@@ -299,13 +308,43 @@ impl Job<'_> {
         grant(&mut job.attempts);
     }
 
+    /// Restores the success of `slot` if it is lost, unless another attempt holds the lock.
+    fn restore_success(&mut self, entry: &Entry, slot: &FixedSlot, success: &Success) {
+        let is_other = |run: &SlotAttempt| run.holder.owner != success.holder.owner && holds_lock(entry, run);
+        if self.success(&slot.id).is_some()
+            || self.status().and_then(JobStatus::running).is_some_and(is_other)
+        {
+            return;
+        }
+        let (key, now, finished) = (self.key(&slot.id), self.now, success.holder.observed_at);
+        let end = slot.success_lifetime().end(now);
+        let Jobs { successes, attempts, last_successes, .. } = self.records;
+        attempts.remove(&key);
+        successes.insert(key, success.clone(), end);
+        // What has happened since the success stays in the job's records.
+        if last_successes.get(&self.name, now).is_none_or(|last| last.holder.observed_at <= finished) {
+            last_successes.insert(self.name.clone(), success.clone(), end.max(now + slot.keep_last()));
+            self.status_mut(slot).success = Some(success.clone());
+        }
+        let job = self.status_mut(slot);
+        job.attempts.running.take_if(|run| run.time() <= finished);
+        if job.last_failure().is_some_and(|failure| failure.attempt.time() <= finished) {
+            job.attempts.failing = job.attempts.keeps_failure(&slot.id, now);
+        }
+        if let Some((known, own)) = job.next_run.as_mut().zip(slot.next_run.as_ref())
+            && known.fingerprint == own.fingerprint
+            && known.due < own.start
+            && !own.is_premature(now)
+        {
+            known.clone_from(own);
+        }
+    }
+
     fn register(&mut self, entry: &Entry, slot: &FixedSlot, replaces: bool, pause: Option<&Pause>) {
         let now = self.now;
         let has_started = self.success(&slot.id).is_some() || self.attempts(&slot.id).is_some();
         let job = self.status_mut(slot);
-        let holds_lock =
-            |run: &SlotAttempt| entry.holds.iter().any(|hold| hold.owner.to_string() == run.holder.owner);
-        let is_loop_running = job.running().is_some_and(|run| run.by_loop && holds_lock(run));
+        let is_loop_running = job.running().is_some_and(|run| run.by_loop && holds_lock(entry, run));
         schedule::register(job, &Registration { slot, replaces, has_started, is_loop_running }, now);
         job.pause = job.pause.take().or(pause.cloned());
     }

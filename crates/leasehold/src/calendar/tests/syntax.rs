@@ -26,7 +26,7 @@ fn six_fields_require_both_days() {
 #[test]
 fn a_weekday_step_starts_on_sunday_in_cron_and_on_monday_in_spring() {
     assert_eq!(utc("0 0 * * */2"), utc("0 0 * * SUN,TUE,THU,SAT"));
-    assert_eq!(utc("0 0 0 * * */2"), utc("0 0 * * MON,WED,FRI,SUN"));
+    assert_eq!(Schedule::from_record("0 0 0 * * */2", "UTC").unwrap(), utc("0 0 * * MON,WED,FRI,SUN"));
     assert_eq!(utc("0 0 0 * * MON/2"), utc("0 0 * * MON,WED,FRI,SUN"));
 }
 

@@ -11,6 +11,9 @@
 //! If the caller has the same schedule, the start of a later slot moves the due time on. A slot that has not begun changes
 //! nothing.
 //!
+//! A loop sends the success that it has read for its latest occurrence. If the server has lost it, as after a restart from an
+//! older snapshot, the registration restores it and moves the due time on. It waits while another attempt holds the lock.
+//!
 //! The record also lists the latest uses of all schedules, so that readers can report a conflict.
 
 use std::time::Duration;

@@ -50,7 +50,9 @@ pub(crate) fn args(request: &SlotRequest<'_>) -> Args {
             with_job_lifetime(with_slot_lifetime(args, slot.attempts_lifetime()), slot)
         }
         SlotOp::Succeed { slot, worker } => {
-            let args = with_worker(args, slot, worker).named("keep_last", slot.keep_last());
+            let args = with_worker(args, slot, worker)
+                .named("keep_last", slot.keep_last())
+                .optional("tag", slot.tag);
             with_job_lifetime(with_slot_lifetime(args, slot.success_lifetime()), slot)
         }
         SlotOp::Fail { slot, failure } => {
@@ -66,10 +68,16 @@ pub(crate) fn args(request: &SlotRequest<'_>) -> Args {
             .named("owner", &*attempt.holder.owner)
             .named("id", attempt.id)
             .named("number", u64::from(attempt.number)),
-        SlotOp::Register { slot, replaces, pause } => {
+        SlotOp::Register { slot, replaces, pause, success } => {
             let args = with_schedule(args, slot)
                 .flag("replaces", replaces)
                 .optional("pause", pause.map(format_pause).as_deref());
+            let args = match success {
+                Some(success) => with_slot_lifetime(args, slot.success_lifetime())
+                    .named("success", &*format_success(success))
+                    .named("keep_last", slot.keep_last()),
+                None => args,
+            };
             with_job_lifetime(args, slot)
         }
         SlotOp::Pause { duration, reason, keep, is_overdue } => args
@@ -122,6 +130,22 @@ fn format_missed(Missed { first, last, count }: Missed) -> String {
 
 fn format_pause(Pause { since, until, reason }: &Pause) -> String {
     format!("{} {} {reason}", since.0, until.unwrap_or_default().0)
+}
+
+/// Formats a success as the server has stored it. [`parse_success`] has the format.
+fn format_success(Success { slot, attempt, tag, holder, .. }: &Success) -> String {
+    let attempt = if *attempt > 1 { format!(" a{attempt}") } else { String::new() };
+    let tag = tag.map(|tag| format!(" w{tag}")).unwrap_or_default();
+    format!(
+        "leasehold:success {slot} {time} {owner} t{token} s{since} l{lease}{attempt}{tag}|{who}",
+        slot = slot.0,
+        time = holder.observed_at.0,
+        owner = holder.owner,
+        token = holder.token,
+        since = holder.since.unwrap_or_default().0,
+        lease = holder.lease.unwrap_or_default().as_millis(),
+        who = holder.holder_info
+    )
 }
 
 /// Formats the fields `next_run` and `offsets` as two lines, for `set_next_run` in `lib/job_schedule.lua`.
@@ -242,14 +266,20 @@ fn parse_time(text: &str) -> Option<ServerTime> {
 /// Parses the result of `format_success` in `lib/success.lua`.
 ///
 /// ```text
-/// leasehold:success <slot> <time> <owner> t<token> s<since> l<lease>[ a<attempt>]|<who>
+/// leasehold:success <slot> <time> <owner> t<token> s<since> l<lease>[ a<attempt>][ w<tag>]|<who>
 /// ```
 fn parse_success(text: &str, read_at: ServerTime) -> Option<Success> {
     let [_marker, slot, time, owner, rest] = words(text)?;
     let (metadata, who) = rest.split_once('|')?;
     let attempt = metadata_item(metadata, 'a').map_or(1, |number| number.try_into().unwrap_or(u32::MAX));
     let holder = Box::new(client_holder(owner, metadata, who, parse_time(time)?));
-    Some(Success { slot: SlotId(slot.to_owned()), attempt, holder, read_at })
+    Some(Success {
+        slot: SlotId(slot.to_owned()),
+        attempt,
+        tag: metadata_item(metadata, 'w'),
+        holder,
+        read_at,
+    })
 }
 
 /// Parses an attempt, like `parse_attempt` in `lib/job.lua`.

@@ -2,6 +2,7 @@
 
 mod alerts;
 mod loops;
+mod repeats;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -164,8 +164,14 @@ fn every_limit_has_the_same_bound_on_a_frozen_server() {
             let lock = client.lock(NAME).unwrap().max_wait(limit);
             fails_after(limit, lock.wait_until_free()).await;
             fails_after(limit, lock.run(async |_| ())).await;
-            fails_after(limit, lock.once(&crate::Slot::named("slot").unwrap(), async |_| Ok::<_, Error>(())))
-                .await;
+            fails_after(
+                limit,
+                lock.once(
+                    &crate::Slot::named("slot", std::time::Duration::from_secs(7 * 86_400)).unwrap(),
+                    async |_| Ok::<_, Error>(()),
+                ),
+            )
+            .await;
             fails_after(limit, client.latch(NAME).unwrap().wait_timeout(limit)).await;
             fails_after(limit, client.barrier(NAME, 2).unwrap().wait_timeout(limit)).await;
         });

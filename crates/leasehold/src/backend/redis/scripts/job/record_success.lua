@@ -4,6 +4,7 @@
 -- Named arguments
 --   owner, who, slot, force, nested, slot_from, slot_keep, job_from, job_keep
 --   keep_last  the least lifetime of the last success (ms)
+--   tag        a number to store with the success, if any
 -- First write
 --   PEXPIRE, which a full server accepts. Work that has succeeded must not run again for lack of memory.
 local name, last_key, job_key, slot_key, attempts_key = unpack(KEYS)
@@ -29,7 +30,7 @@ elseif not metadata then
   return not_holder_reply(name, now)
 end
 
-local value = format_success(slot, stamp, owner, metadata, number or 1, request.who)
+local value = format_success(slot, stamp, owner, metadata, number or 1, request.tag, request.who)
 local ttl = lifetime(request.slot_from, request.slot_keep, now)
 if request.force then
   -- An occurrence that is rerun by its name must stay closed until the next one.

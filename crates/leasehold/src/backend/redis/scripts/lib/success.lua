@@ -1,11 +1,14 @@
 -- The record of a success, which is a string at the key of its slot and at the key of the last success:
---   leasehold:success <slot> <time, us> <owner> t<token> s<since, us> l<lease, ms>[ a<attempt>]|<who>
+--   leasehold:success <slot> <time, us> <owner> t<token> s<since, us> l<lease, ms>[ a<attempt>][ w<tag>]|<who>
 -- codec::slot::parse_success decodes it.
 
--- `stamp` is the time as a string. The first attempt has no number.
-local function format_success(slot, stamp, owner, metadata, attempt, who)
+-- `stamp` is the time as a string. The first attempt has no number. `tag` may be nil.
+local function format_success(slot, stamp, owner, metadata, attempt, tag, who)
   if attempt > 1 then
     metadata = metadata .. ' a' .. attempt
+  end
+  if tag then
+    metadata = metadata .. ' w' .. tag
   end
   return 'leasehold:success ' .. slot .. ' ' .. stamp .. ' ' .. owner .. ' ' .. metadata .. '|' .. who
 end

@@ -10,7 +10,7 @@ use crate::backend::api::{SlotOp, Worker};
 use crate::base::ServerTime;
 use crate::job_records::attempt::Retry;
 use crate::job_records::fixed_slot::{FixedSlot, KEEP_JOB};
-use crate::job_records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, zone_rules};
+use crate::job_records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, Success, zone_rules};
 use crate::{Schedule, Slot};
 
 /// The stores differ about a record in the very millisecond in which it expires. Steps take whole seconds, so none falls
@@ -39,6 +39,8 @@ pub(super) struct Runner {
     job: Option<JobStatus>,
     /// The latest pause that a loop would have read.
     pause: Option<Pause>,
+    /// The same for a success.
+    success: Option<Success>,
 }
 
 impl Runner {
@@ -51,12 +53,14 @@ impl Runner {
             started: Vec::new(),
             job: None,
             pause: None,
+            success: None,
         };
         runner.stores.acquire().await;
         for step in steps {
             runner.apply(*step).await?;
             runner.job = runner.stores.send(SlotOp::Read(None)).await?.and_then(|records| records.job);
             runner.pause = runner.job.as_ref().and_then(|job| job.pause.clone()).or(runner.pause);
+            runner.success = runner.job.as_ref().and_then(|job| job.success.clone()).or(runner.success);
         }
         for slot in &runner.slots {
             runner.stores.send(SlotOp::Read(Some(slot))).await?;
@@ -107,7 +111,9 @@ impl Runner {
                 let slot = self.slot(caller);
                 let pause = self.pause.clone().filter(|_| slot.rules.loop_time.is_some());
                 if slot.next_run.is_some() {
-                    self.send(SlotOp::Register { slot: &slot, replaces, pause: pause.as_ref() }).await?;
+                    let success = self.success.clone().filter(|success| success.slot == slot.id);
+                    let (pause, success) = (pause.as_ref(), success.as_ref());
+                    self.send(SlotOp::Register { slot: &slot, replaces, pause, success }).await?;
                 }
             }
             Step::Pause { seconds, reason } => {
@@ -128,7 +134,7 @@ impl Runner {
 
     fn slot(&mut self, Caller { kind, minutes, rules, .. }: Caller) -> FixedSlot {
         let mut slot = match kind.unwrap_or(self.usual_kind) {
-            SlotKind::Named => Slot::named(&format!("name {minutes}")).unwrap(),
+            SlotKind::Named => Slot::named(&format!("name {minutes}"), RETENTION).unwrap().tag(u64::MAX),
             SlotKind::EveryFiveMinutes => Slot::every(Duration::from_secs(300)).unwrap(),
             SlotKind::Cron(expression) => Slot::cron(schedule(expression)),
         };
