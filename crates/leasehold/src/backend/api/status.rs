@@ -21,6 +21,7 @@ pub(crate) struct Capabilities {
 
 /// The current state of the shard that stores a lock. A standalone server is a single shard.
 #[derive(Debug, Clone, Copy, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct ShardStatus {
     pub(crate) delivery: Delivery,
     /// The shard reports changes to renewed locks with [`Push::Changed`](super::Push::Changed).

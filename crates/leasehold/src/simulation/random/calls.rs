@@ -4,7 +4,7 @@
 pub(super) enum Call {
     AskToStop,
     Barrier,
-    BesideUnpolledCall,
+    BesideUnpolledFuture,
     Burst,
     HandOff,
     Latch,
@@ -26,7 +26,7 @@ impl Call {
         let kinds = [
             Self::AskToStop,
             Self::Barrier,
-            Self::BesideUnpolledCall,
+            Self::BesideUnpolledFuture,
             Self::HandOff,
             Self::Latch,
             Self::Lead,
@@ -61,7 +61,7 @@ impl Call {
             11 if rng.bool() => Self::Rush,
             12 | 13 => Self::Number,
             14 | 15 => Self::AskToStop,
-            16 => Self::BesideUnpolledCall,
+            16 => Self::BesideUnpolledFuture,
             20.. => Self::Work,
             _ => Self::Lock,
         }

@@ -324,7 +324,7 @@ impl Injector<'_> {
                 StepClockBack => world.network().machines[machine].clock_offset -= millis.min(3_000),
                 StepClockForward => world.network().machines[machine].clock_offset += millis,
                 ReplicaDies | ReplicaFreezes | ReplicaLags => {
-                    self.against_replica(deployment, shard, fault).await
+                    self.against_replica(deployment, shard, fault).await;
                 }
                 Failover(how) => deployment.fail_over(shard, how).await,
                 Reshard => deployment.reshard(name, millis.unsigned_abs() / 4).await,

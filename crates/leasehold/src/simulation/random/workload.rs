@@ -155,7 +155,7 @@ impl Worker {
             (Call::Rush, _) => self.rush().await,
             (Call::Number, Some(client)) => self.take_number(&client).await,
             (Call::AskToStop, _) => self.ask_to_stop().await,
-            (Call::BesideUnpolledCall, Some(client)) => self.call_beside_unpolled_call(&client).await,
+            (Call::BesideUnpolledFuture, Some(client)) => self.call_beside_unpolled_call(&client).await,
             (Call::Work, _) => self.run_work().await,
             _ => self.take_lock().await,
         }

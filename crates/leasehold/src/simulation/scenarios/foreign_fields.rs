@@ -31,7 +31,7 @@ fn waiters_fail_soon_after_a_release_that_keeps_foreign_fields() {
             add_field(&scene, 0);
             assert_eq!(guard.release().await.unwrap_err().kind(), ErrorKind::Foreign);
         };
-        let waiters = timeout(ms(4_000), join_all(locks.iter().map(|lock| lock.acquire())));
+        let waiters = timeout(ms(4_000), join_all(locks.iter().map(crate::Lock::acquire)));
         for result in join!(biased; waiters, work).0.unwrap() {
             assert_eq!(result.unwrap_err().kind(), ErrorKind::Foreign);
         }

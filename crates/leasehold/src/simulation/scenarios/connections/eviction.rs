@@ -62,8 +62,8 @@ fn refusal_continues_until_its_cause_is_removed_or_hidden() {
         |f| report(f, "noeviction", 6, [10, 0], 96),
         |f| {
             f.server(0, |server| {
-                server.set_memory_info("maxmemory_policy:volatile-lru\r\nevicted_keys:7\r\n")
-            })
+                server.set_memory_info("maxmemory_policy:volatile-lru\r\nevicted_keys:7\r\n");
+            });
         },
         |f| f.server(0, |server| server.set_denied(&["INFO"])),
     ];

@@ -336,9 +336,9 @@ fn latch_waiters_fail_if_the_latch_vanishes() {
                 let vanish = async {
                     sleep(SECOND).await;
                     if loses_queue {
-                        fleet.lose_data()
+                        fleet.lose_data();
                     } else {
-                        fleet.delete("a")
+                        fleet.delete("a");
                     }
                     match next {
                         "count down" => assert_eq!(latch.count_down().await.unwrap(), 0),
