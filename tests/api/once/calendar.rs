@@ -30,16 +30,10 @@ impl Calendar {
 
 /// Starts an attempt that never reports a result, and waits until its hold has ended.
 async fn cancel(lock: &Lock, slot: &Slot) {
-    let started = tokio::sync::Notify::new();
-    let work = async |_| {
-        started.notify_one();
-        std::future::pending::<Result<(), ()>>().await
-    };
-    tokio::select! {
-        result = lock.once(slot, work) => panic!("the work did not run: {result:?}"),
-        () = started.notified() => {}
-    }
-    lock.run(async |_| ()).await.unwrap().into_output().unwrap();
+    // A dropped call of `once` leaves the same record, but keeps the lock for another second.
+    let open = expect_open(lock, slot).await;
+    let started = lock.run(async |held| open.start(&held).await).await.unwrap().into_result().unwrap();
+    assert!(matches!(started, leasehold::Start::Attempt(_)), "{started:?}");
 }
 
 /// Returns the slot for which the job is reported as failed.
