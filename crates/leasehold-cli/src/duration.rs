@@ -19,7 +19,7 @@ pub(crate) fn parse(text: &str) -> Result<Duration, &'static str> {
     }
 }
 
-/// Whether a valid duration has months or years, which stand for 30.44 and 365.25 days.
+/// Whether a duration has months or years, which stand for 30.44 and 365.25 days.
 pub(crate) fn has_months_or_years(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     text.split(|c: char| !c.is_alphabetic()).any(|unit| unit.starts_with("mo") || unit.starts_with('y'))

@@ -30,9 +30,9 @@ pub(crate) const BUSY: u8 = 75;
 pub(crate) const EXHAUSTED: u8 = 76;
 /// Authentication failed or a permission is missing (`EX_NOPERM`).
 pub(crate) const DENIED: u8 = 77;
-/// The URL or the configuration file is invalid (`EX_CONFIG`).
+/// The URL is missing, ambiguous or invalid, or the configuration file is invalid (`EX_CONFIG`).
 pub(crate) const CONFIG: u8 = 78;
-/// `--max-hold` was reached. `timeout` uses the same code.
+/// `--max-hold` was reached, or leftover processes have timed out. `timeout` uses the same code.
 pub(crate) const TIMED_OUT: u8 = 124;
 /// This program itself failed.
 pub(crate) const INTERNAL: u8 = 125;

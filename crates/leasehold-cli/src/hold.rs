@@ -18,6 +18,12 @@ use crate::settings::Settings;
 use crate::text::{describe_stop, print_line};
 
 pub(crate) async fn acquire(settings: &Settings, args: &Acquire, blocked: BlockedSignals) -> ExitResult {
+    if args.lock_options.hold.ttl.or(settings.file.ttl).is_none() {
+        return Err(Failure::usage(
+            "`acquire` needs a lease, because nothing renews its lock; pass a time that is longer than the work, such \
+             as --ttl 10m",
+        ));
+    }
     let signals = blocked.listen()?;
     let mode = acquire::Mode::Lock { min_hold: std::time::Duration::ZERO };
     match acquire::acquire(settings, &args.name, &args.lock_options, mode, &signals).await? {

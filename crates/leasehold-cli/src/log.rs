@@ -1,7 +1,7 @@
 //! Logging to standard error, for this program and the library.
 
 use std::fmt::{self, Write as _};
-use std::io::{self, IsTerminal as _, Write};
+use std::io::{self, Write};
 use std::os::fd::AsFd as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -30,10 +30,6 @@ pub(crate) enum Format {
 /// even with `--quiet`, which crontab lines use.
 pub(crate) const SCHEDULE: &str = "leasehold::schedule";
 
-/// The target of the warnings for a person who starts the command by hand. With `--quiet`, they are logged only to a
-/// terminal, so that cron sends no mail.
-pub(crate) const INTERACTIVE: &str = "leasehold::interactive";
-
 /// The target with which the library logs a request to stop. The supervisor of a job logs it with more detail.
 const STOP: &str = "leasehold::stop";
 
@@ -43,11 +39,9 @@ const OMITTED: [&str; 3] = ["leasehold::long_wait", "leasehold::recovery", "leas
 /// Starts logging events of `level` and above.
 pub(crate) fn start(level: Level, format: Format) {
     let schedule_level = level.max(Level::WARN);
-    let interactive_level = if io::stderr().is_terminal() { level.max(Level::WARN) } else { level };
     let filter = Targets::new()
         .with_default(level)
         .with_target(SCHEDULE, schedule_level)
-        .with_target(INTERACTIVE, interactive_level)
         .with_target(STOP, Level::ERROR)
         .with_targets(OMITTED.map(|target| (target, LevelFilter::OFF)));
     let log = tracing_subscriber::fmt()

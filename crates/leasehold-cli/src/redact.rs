@@ -27,6 +27,16 @@ pub(crate) fn is_path(path: &Path) -> bool {
             && !path.to_string_lossy().contains([':', '=', '\n']))
 }
 
+/// Cuts a program's name after an `=` and, unless it names a file, after its first word. The rest may be the value of a
+/// variable, or arguments.
+pub(crate) fn program_name(name: &str, is_file: bool) -> String {
+    match name.char_indices().find(|(_, c)| *c == '=' || (c.is_whitespace() && !is_file)) {
+        Some((end, '=')) => format!("{}=...", &name[..end]),
+        Some((end, _)) => format!("{} ...", &name[..end]),
+        None => name.to_owned(),
+    }
+}
+
 /// Removes the rejected input from a command-line error. The option's name and the cause remain.
 pub(crate) fn usage_error(mut error: clap::Error) -> clap::Error {
     let kind = match error.kind() {

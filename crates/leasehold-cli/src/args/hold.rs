@@ -41,9 +41,9 @@ pub(crate) struct LockOptions {
 /// The options of every subcommand that acquires a lock.
 #[derive(clap::Args)]
 pub(crate) struct HoldOptions {
-    /// Length of the lease, such as 5m [default: 30s]
+    /// Length of the lease, such as 5m
     ///
-    /// The server frees the lock if it is not renewed for this long.
+    /// The server frees the lock if it is not renewed for this long. [default: 30s, but `acquire` has no default]
     #[arg(
         long, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_TTL", hide_env_values = true,
         help_heading = "Lock"
@@ -71,7 +71,7 @@ impl LockOptions {
 ///
 /// Prints a hand-off string, which identifies this hold. Pass it to `renew` and `release`. The part of the string
 /// before the first + is the fencing token. Nothing renews the lock in the background, so the server frees it after
-/// --ttl unless you run `renew`.
+/// --ttl unless you run `renew`. The lease is required, and can also come from LEASEHOLD_TTL or the configuration file.
 #[derive(clap::Args)]
 #[command(before_help = examples(&[
     (

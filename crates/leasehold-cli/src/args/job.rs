@@ -16,12 +16,13 @@ pub(crate) struct JobOptions {
     /// Run LINE with `sh -c` instead of COMMAND
     ///
     /// Put the whole line inside the quotes. A pipe, a redirection or && outside them is not under the lock, and runs
-    /// on every machine. [default: none]
+    /// on every machine. `&>` is refused if sh lacks it, as dash does. [default: none]
     #[arg(short = 'c', long, visible_alias = "command", value_name = "LINE", conflicts_with = "command")]
     pub(crate) shell: Option<OsString>,
 
     /// Terminate the job if it runs for longer than this
     ///
+    /// It cannot end work behind `docker exec`, `ssh` or `kubectl exec`, which needs a shorter `timeout` on the far side.
     /// [default: no limit]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = "Lock")]
     pub(crate) max_hold: Option<Duration>,
@@ -66,13 +67,18 @@ pub(crate) struct JobOptions {
 
     /// How long processes may outlive the job
     ///
-    /// Processes that outlive the job's main process keep the lock for this long. They are then terminated, with a
-    /// warning that -q does not hide. The limit does not apply if `leasehold stop` has ended the job. Use 0s, which
-    /// prints no warning, for a job that leaves a helper such as ssh-agent behind. Use -o for one that starts a daemon.
+    /// Processes that outlive the job's main process keep the lock. By default, a warning names them after a minute, and
+    /// they are terminated at the limit. `run` then exits with 124, and `jobs` shows the job as failed. If the main
+    /// process has succeeded, its slot is closed all the same. [default: until --max-hold, or 1h without that option]
     ///
-    /// The job's result is still that of its main process. Under `run`, Ctrl-C ends the wait with exit code 130.
-    #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1m", help_heading = "Job")]
-    pub(crate) linger: Duration,
+    /// When the time of this option ends, they are terminated with a warning that -q does not hide, but the job's result
+    /// is that of its main process. Use 0s, which prints no warning, for a job that leaves a helper such as ssh-agent
+    /// behind. Use -o for one that starts a daemon.
+    ///
+    /// Only --max-hold applies if `leasehold stop` has ended the job. Under `run`, Ctrl-C ends the wait with exit code
+    /// 130.
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = "Job")]
+    pub(crate) linger: Option<Duration>,
 
     /// Leave processes that outlive the job alone, as flock -o does
     ///

@@ -64,8 +64,9 @@ fn with_common_rules(command: clap::Command) -> clap::Command {
 ///
 /// Choosing the server:
 ///
-/// The server's URL comes from --url, LEASEHOLD_URL, REDIS_URL or the configuration file, in that order. The command
-/// warns if REDIS_URL replaces another server or database in the file. With -q, it warns only in a terminal.
+/// The server's URL comes from --url, LEASEHOLD_URL, REDIS_URL or the configuration file, in that order. There is no
+/// default server. The command exits with 78 if it has no URL, or if it would take one from REDIS_URL while the file
+/// names another server or database.
 ///
 /// An empty environment variable counts as not set. The two URL variables are an exception, because an empty URL
 /// usually means that a secret is missing. An empty REDIS_URL is an error unless --url or LEASEHOLD_URL is given. An

@@ -77,11 +77,11 @@ pub(crate) struct SlotOptions {
     /// Run the job once per period of this length, from 1s to 366d
     ///
     /// Periods are counted from 1970 in UTC on the server's clock, so use --cron for a job that starts at a time of
-    /// day. [default: always run]
+    /// day. Months and years are refused; use --cron @monthly or @yearly. [default: always run]
     ///
     /// The two options use different slots. To change from one to the other, change all machines between two runs.
     #[arg(long, value_name = "TIME", value_parser = parse_period, group = "occasion", help_heading = HEADING)]
-    pub(crate) once_per: Option<Period>,
+    pub(crate) once_per: Option<Slot>,
 
     #[command(flatten)]
     pub(crate) retries: Retries,
@@ -110,14 +110,6 @@ pub(crate) struct Retries {
     /// that. `cron` retries only until the next occurrence. [default: 0s]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = HEADING)]
     pub(crate) retry_after: Option<Duration>,
-}
-
-/// The value of `--once-per`.
-#[derive(Clone)]
-pub(crate) struct Period {
-    pub(crate) slot: Slot,
-    /// It was written in months or years, which have an average length.
-    pub(crate) looks_like_calendar: bool,
 }
 
 /// Run a job on a schedule, until stopped.
@@ -324,11 +316,15 @@ fn parse_slot(text: &str) -> Result<String, &'static str> {
     }
 }
 
-fn parse_period(text: &str) -> Result<Period, String> {
+fn parse_period(text: &str) -> Result<Slot, String> {
+    if duration::has_months_or_years(text) {
+        let message = "months and years have no fixed length, so the job would skip some; use --cron @monthly or \
+                       --cron @yearly";
+        return Err(message.to_owned());
+    }
     // The library's message quotes the value.
-    let slot = Slot::every(parse_duration(text)?)
-        .map_err(|_| "the period must be a whole number of milliseconds from 1s to 366d".to_owned())?;
-    Ok(Period { slot, looks_like_calendar: duration::has_months_or_years(text) })
+    Slot::every(parse_duration(text)?)
+        .map_err(|_| "the period must be a whole number of milliseconds from 1s to 366d".to_owned())
 }
 
 fn parse_attempts(text: &str) -> Result<u32, &'static str> {

@@ -14,7 +14,7 @@ pub(crate) struct Server {
     /// URL of a server, a cluster node or the Sentinels
     ///
     /// A URL with a password is refused on the command line; put it in the environment or the configuration file.
-    /// [default: redis://127.0.0.1]
+    /// [default: $REDIS_URL, then the url in the configuration file]
     ///
     /// The forms are `redis://[user:password@]host[:port][/database]` or just `host[:port]`,
     /// `redis-cluster://host,host`, `redis-sentinel://host,host[/database]?sentinelServiceName=NAME`, and `/path` or
@@ -145,8 +145,7 @@ pub(crate) struct Server {
     /// redisson, prefix, timeout, ttl, kill-after and label. They can be written with _ in place of -.
     ///
     /// A relative path in the file starts at the file's directory, unless the path exists only in the working
-    /// directory. The file's credentials and certificates apply only to the url in that file, or to redis://127.0.0.1
-    /// if it has no url.
+    /// directory. The file's credentials and certificates apply only to the url in that file.
     #[arg(
         long, global = true, value_name = "FILE", value_parser = value::path(),
         env = "LEASEHOLD_CONFIG", hide_env_values = true

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::holder::describe;
 use super::success::Success;
+use crate::exit;
 use crate::text::{format_duration, timestamp};
 
 /// The JSON output for a job.
@@ -145,7 +146,18 @@ pub(super) fn counts_as_failed(job: &JobStatus) -> bool {
     let unstarted = job.last_failure().map(FailedAttempt::attempt).filter(|attempt| attempt.number() == 0);
     let has_started_since =
         unstarted.zip(job.running()).is_some_and(|(unstarted, running)| unstarted.slot() == running.slot());
-    job.is_failed() && !has_started_since
+    has_failed(job) && !has_started_since
+}
+
+/// Like [`JobStatus::is_failed`], but includes a run whose leftover processes have timed out. `run` records that as a
+/// failure, and then closes the slot under the same hold.
+pub(super) fn has_failed(job: &JobStatus) -> bool {
+    let timed_out = job.last_failure().filter(|failure| failure.exit_code() == Some(exit::TIMED_OUT.into()));
+    let was_cut_short = timed_out.zip(job.last_success()).is_some_and(|(failure, success)| {
+        let holder = failure.attempt().holder();
+        (holder.owner(), holder.token()) == (success.holder().owner(), success.token())
+    });
+    job.is_failed() || was_cut_short
 }
 
 /// Returns the states that apply to a job, starting with the most serious one. There is at least one.

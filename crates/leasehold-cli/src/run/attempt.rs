@@ -93,7 +93,7 @@ impl Attempt {
             },
             cause = abandon(signals) => cause,
         };
-        warn!(lock = name, "cannot record why {name} failed: {cause}");
+        warn!(target: SCHEDULE, lock = name, "cannot record why {name} failed: {cause}");
     }
 
     /// Retries a record that did not reach the server: `cron` until its shutdown, and `run` for at most `limit`. Returns

@@ -22,14 +22,21 @@ pub(super) enum Cause {
     MaxHold,
     /// The supervisor has exited.
     Orphaned,
-    /// The job's main process has exited, and its other processes have not within `--linger`.
+    /// The job's main process has exited, and the user has asked to end the others, with `--linger` or Ctrl-C.
     LeftoverProcesses,
+    /// The job's main process has exited, and the others have reached `--max-hold` or their default limit.
+    LeftoversTimedOut,
 }
 
 impl Cause {
     /// Whether the lock is lost or about to be.
     pub(super) fn is_loss(self) -> bool {
         matches!(self, Self::Expiring | Self::Lost)
+    }
+
+    /// Whether the main process had already exited.
+    pub(super) fn ends_only_leftovers(self) -> bool {
+        matches!(self, Self::LeftoverProcesses | Self::LeftoversTimedOut)
     }
 }
 

@@ -49,6 +49,8 @@ pub(super) enum Event {
     NotStarted(i32),
     /// The main process exited a while ago, and others are still running.
     Lingering,
+    /// They have run for so long that the user should know. Contains their names and PIDs.
+    StillLingering(String),
     /// The watchdog has begun to terminate the job.
     Terminating(Cause),
     Paused,

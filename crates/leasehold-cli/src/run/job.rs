@@ -7,6 +7,7 @@ use leasehold::{Guard, SlotAttempt, Token};
 use nix::sys::signal::{SigSet, Signal};
 
 use super::lease_status;
+use super::leftovers::Linger;
 use super::program::Program;
 use crate::acquire::Mode;
 use crate::args::{Check, HoldOptions, JobOptions, OnLost};
@@ -25,7 +26,7 @@ pub(super) struct Plan {
     pub(super) lease: Duration,
     pub(super) max_hold: Option<Duration>,
     /// How long other processes may outlive the main process.
-    pub(super) linger: Duration,
+    pub(super) linger: Linger,
     /// Whether they are left alone instead, and do not keep the lock.
     pub(super) leaves_processes: bool,
     /// Whether forwarded signals go to the job's process group.
@@ -68,7 +69,7 @@ impl Plan {
             mode,
             lease,
             max_hold: job.max_hold,
-            linger: job.linger,
+            linger: Linger::new(job.linger, job.max_hold),
             leaves_processes: job.close,
             signal_group: job.signal_group,
             grace,

@@ -21,7 +21,7 @@
 //! holds the lock and talks to the watchdog through `ipc`. `summary` reports the result. `leftovers` tracks
 //! the processes that outlive the main process, and `orphans` cleans up after processes that have died.
 //! `slot` starts the attempts of a scheduled job, and `attempt` records their results. `program` checks beforehand
-//! that the job can start, and `witness` tells whether a signal has reached it.
+//! that the job can start, and `shell_line` that `sh` understands it. `witness` tells whether a signal has reached it.
 
 mod attempt;
 mod command_tag;
@@ -35,6 +35,7 @@ mod leftovers;
 mod orphans;
 mod process_tree;
 mod program;
+mod shell_line;
 mod single;
 mod slot;
 mod slow_clock;

@@ -9,6 +9,7 @@ use tracing::warn;
 use super::ipc::HoldId;
 use super::process_tree;
 use crate::exit::Failure;
+use crate::log::SCHEDULE;
 use crate::settings::Settings;
 use crate::signals::Signals;
 use crate::{connect, evict};
@@ -31,6 +32,7 @@ pub(super) async fn reap(watchdog: Pid) -> Infallible {
 /// Releases the hold of a supervisor that was killed. The watchdog calls this after the job has exited, so
 /// that waiters need not wait for the lease to expire.
 pub(super) fn release_hold(settings: &Settings, name: &str, hold_id: &HoldId) {
+    warn!(target: SCHEDULE, lock = name, "the process that held {name} was killed, so its job was terminated if it still ran");
     let same = |hold: &&SeenHold| {
         (hold.holder().owner(), hold.holder().token()) == (hold_id.owner.as_str(), hold_id.token)
     };

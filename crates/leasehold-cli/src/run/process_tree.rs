@@ -16,6 +16,18 @@ use super::sys;
 
 /// Returns the children of this process, including zombies.
 pub(super) fn children() -> Vec<Pid> {
+    listed_children().into_iter().map(|(pid, _)| pid).collect()
+}
+
+/// Returns the children of this process, and the names of their programs.
+pub(super) fn named_children() -> Vec<(Pid, String)> {
+    let name = |listed_pid| std::fs::read(format!("/proc/{listed_pid}/comm")).unwrap_or_default();
+    let named = |(pid, listed_pid)| (pid, String::from_utf8_lossy(&name(listed_pid)).trim_end().to_owned());
+    listed_children().into_iter().map(named).collect()
+}
+
+/// Returns the PID of each child, and the number under which `/proc` lists it.
+fn listed_children() -> Vec<(Pid, Pid)> {
     let listed_pid = pid_in_proc();
     // Some kernels are built without this file.
     let children = match std::fs::read_to_string(format!("/proc/self/task/{listed_pid}/children")) {
@@ -25,10 +37,10 @@ pub(super) fn children() -> Vec<Pid> {
         Err(_) => children_from_proc(listed_pid),
     };
     if listed_pid == getpid() {
-        return children;
+        return children.into_iter().map(|child| (child, child)).collect();
     }
     let depth = namespace_pids(listed_pid).len().saturating_sub(1);
-    children.into_iter().filter_map(|child| namespace_pids(child).get(depth).copied()).collect()
+    children.into_iter().filter_map(|child| Some((*namespace_pids(child).get(depth)?, child))).collect()
 }
 
 /// Returns the number under which `/proc` lists this process. It differs from the PID if `/proc` belongs to an

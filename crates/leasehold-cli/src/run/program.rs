@@ -9,8 +9,10 @@ use std::process::{Command, Stdio};
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, access};
 
+use super::shell_line;
 use crate::args::JobOptions;
 use crate::exit::{self, Failure};
+use crate::redact;
 use crate::text::shell_word;
 
 const DEFAULT_PATH: &str = "/usr/local/bin:/bin:/usr/bin";
@@ -28,11 +30,17 @@ impl Program {
         if let Some(dir) = job.chdir.as_deref().filter(|dir| !dir.is_dir()) {
             return Err(Failure::usage(format!("--chdir {}: no such directory", dir.display())));
         }
-        let (name, arguments) = match (&job.shell, job.command.split_first()) {
+        let (name, arguments): (OsString, _) = match (&job.shell, job.command.split_first()) {
             (Some(line), _) => ("sh".into(), vec!["-c".into(), line.clone()]),
             (None, Some((name, arguments))) => (name.clone(), arguments.to_vec()),
             (None, None) => return Err(Failure::usage("no command was given")),
         };
+        if let [option, line, ..] = &arguments[..]
+            && option == "-c"
+            && matches!(name.to_str(), Some("sh" | "/bin/sh" | "/usr/bin/sh"))
+        {
+            shell_line::check(&name, &line.to_string_lossy())?;
+        }
         let line = job.shell.as_deref().and_then(OsStr::to_str);
         let first_command = line.and_then(first_command).map(str::to_owned);
         Ok(Self { name, arguments, dir: job.chdir.clone(), first_command })
@@ -62,7 +70,7 @@ impl Program {
 
     /// Returns the error for a program that has failed to start.
     pub(super) fn explain(&self, cause: Errno) -> Failure {
-        self.check().err().unwrap_or_else(|| cannot_run(&self.name, cause, None))
+        self.check().err().unwrap_or_else(|| self.cannot_run(&self.name, cause, None))
     }
 
     fn check_file(&self, name: &OsStr) -> Result<(), Failure> {
@@ -70,12 +78,12 @@ impl Program {
         let Some(interpreter) = interpreter(&path) else { return Ok(()) };
         self.find(interpreter.as_ref()).map(drop).map_err(|cause| {
             let advice = format!("install its interpreter {interpreter:?}, or correct its first line");
-            cannot_run(name, cause, Some(&advice))
+            self.cannot_run(name, cause, Some(&advice))
         })
     }
 
     fn find_or_explain(&self, name: &OsStr) -> Result<PathBuf, Failure> {
-        self.find(name).map_err(|cause| cannot_run(name, cause, Some(&self.advice(name, cause))))
+        self.find(name).map_err(|cause| self.cannot_run(name, cause, Some(&self.advice(name, cause))))
     }
 
     /// Searches for an executable file as `execvp` does.
@@ -106,10 +114,22 @@ impl Program {
         status.ok().is_none_or(|status| status.success())
     }
 
+    fn cannot_run(&self, name: &OsStr, cause: Errno, advice: Option<&str>) -> Failure {
+        let code = if cause == Errno::ENOENT { exit::NOT_FOUND } else { exit::NOT_RUNNABLE };
+        let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
+        Failure::new(code, format!("cannot run {}: {}{advice}", self.redacted(name), io::Error::from(cause)))
+    }
+
+    /// Returns the part of `name` that may be printed and stored.
+    fn redacted(&self, name: &OsStr) -> String {
+        let is_file = self.resolve(name.as_ref()).is_file() || self.find(name).is_ok();
+        redact::program_name(&name.to_string_lossy(), is_file)
+    }
+
     /// Says what to type instead of a program that was not found.
     fn advice(&self, name: &OsStr, cause: Errno) -> String {
         let text = name.to_string_lossy();
-        let word = shell_word(&text);
+        let word = shell_word(&self.redacted(name));
         let is_file = self.resolve(name.as_ref()).is_file();
         if is_file && !has_slash(name) {
             format!("to run the file in the working directory, write ./{word}")
@@ -133,12 +153,6 @@ impl Program {
             format!("install it on this machine, or give its full path; PATH is {}", search_path().display())
         }
     }
-}
-
-fn cannot_run(name: &OsStr, cause: Errno, advice: Option<&str>) -> Failure {
-    let code = if cause == Errno::ENOENT { exit::NOT_FOUND } else { exit::NOT_RUNNABLE };
-    let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
-    Failure::new(code, format!("cannot run {}: {}{advice}", name.display(), io::Error::from(cause)))
 }
 
 fn has_slash(name: &OsStr) -> bool {

@@ -34,14 +34,7 @@ pub(super) fn from_options(run: &Run) -> Result<Option<Slot>, Failure> {
         }
         slot
     } else if let Some(period) = &options.once_per {
-        if period.looks_like_calendar {
-            warn!(
-                target: SCHEDULE,
-                "months and years in --once-per are not calendar units but 30.44 and 365.25 days, so a monthly or \
-                 yearly job is sometimes skipped; use --cron"
-            );
-        }
-        period.slot.clone()
+        period.clone()
     } else {
         return Ok(None);
     };

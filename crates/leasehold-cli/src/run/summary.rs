@@ -72,14 +72,14 @@ pub(super) enum Ended {
     Unkillable,
 }
 
-/// Returns the exit code after the job has run. A lost lock or `--max-hold` overrides the job's own code, and a job
+/// Returns the exit code after the job has run. A lost lock or a time limit overrides the job's own code, and a job
 /// that `leasehold stop` has ended does not succeed.
 pub(super) fn exit_code(run: &Run, ended: Ended, was_stopped: bool) -> u8 {
     let Ended::Exited { status, lost, cause } = ended else { return exit::INTERNAL };
     match status {
         _ if run.preserve_status => job_exit_code(status),
         _ if lost => run.lost_exit_code,
-        _ if cause == Some(Cause::MaxHold) => exit::TIMED_OUT,
+        _ if matches!(cause, Some(Cause::MaxHold | Cause::LeftoversTimedOut)) => exit::TIMED_OUT,
         Status::Code(0) if was_stopped => exit::signalled(run.job.signal as i32),
         _ => job_exit_code(status),
     }
@@ -93,7 +93,7 @@ pub(super) fn failure_reason(
     asked_to_stop: bool,
     stop_reason: Option<&str>,
 ) -> Option<String> {
-    Some(match (cause, status) {
+    Some(match (cause.filter(|cause| !cause.ends_only_leftovers()), status) {
         (Some(Cause::MaxHold), _) => "the job reached --max-hold".to_owned(),
         (Some(_), _) => "the lock was lost".to_owned(),
         (None, _) if stop_reason.is_some() => describe_stop(stop_reason.unwrap_or_default()),

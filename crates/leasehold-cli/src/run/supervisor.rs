@@ -18,12 +18,13 @@ use super::attempt::{Attempt, Recorded};
 use super::deadlines::{self, Cause};
 use super::ipc::{Event, HoldId, Request, Status, encode};
 use super::job::{Plan, environment};
+use super::leftovers::{Linger, WARNING_DELAY};
 use super::process_tree;
 use super::summary::{self, Ended, Summary};
 use super::witness::Witness;
 use crate::acquire;
 use crate::clock::{self, BootTime};
-use crate::exit::Failure;
+use crate::exit::{self, Failure};
 use crate::log::SCHEDULE;
 use crate::signals::{
     Origin, ReceivedSignal, Signals, lacks_job_control, next_fatal, note_interrupt, resume_group, suspend,
@@ -173,8 +174,7 @@ impl Supervisor<'_> {
             summary::failure_reason(status, cause, self.asked_to_stop, self.summary.stop_reason.as_deref())
         {
             self.record_failure(&reason, Some(summary::job_exit_code(status))).await;
-        } else if let Some(attempt) = &self.attempt {
-            let recorded = attempt.succeed(&self.plan.name, &self.guard, &self.signals).await;
+        } else if let Some(recorded) = self.close_slot().await {
             self.summary.success_recorded = recorded == Recorded::Yes;
             if recorded == Recorded::Unconfirmed {
                 // The lease may have ended after the job did. A failure code would only make the caller repeat the job.
@@ -186,6 +186,19 @@ impl Supervisor<'_> {
             }
         }
         Ok(Ended::Exited { status, lost: self.release().await, cause })
+    }
+
+    /// Records the success of the main process, if the job has a slot.
+    ///
+    /// If its leftover processes have timed out, a failure is recorded first, because a closed slot accepts none. The
+    /// success then keeps other machines from repeating the job, and `jobs` recognizes the pair.
+    async fn close_slot(&mut self) -> Option<Recorded> {
+        if self.cause == Some(Cause::LeftoversTimedOut) {
+            let reason = "the job exited with 0, but its remaining processes were terminated at the time limit; only \
+                          `run --force` repeats it";
+            self.record_failure(reason, Some(exit::TIMED_OUT)).await;
+        }
+        Some(self.attempt.as_ref()?.succeed(&self.plan.name, &self.guard, &self.signals).await)
     }
 
     async fn record_failure(&mut self, reason: &str, exit_code: Option<u8>) {
@@ -236,6 +249,7 @@ impl Supervisor<'_> {
                     }
                     Some(Event::NotStarted(errno)) => return Err(self.plan.program.explain(Errno::from_raw(errno))),
                     Some(Event::Lingering) => self.report_lingering(),
+                    Some(Event::StillLingering(processes)) => self.warn_of_leftovers(&processes),
                     Some(Event::Terminating(cause)) => self.record_cause(cause),
                     Some(Event::Paused) => self.pause().await,
                     Some(Event::Exited(status)) => return Ok(JobOutcome::Exited(status)),
@@ -251,7 +265,7 @@ impl Supervisor<'_> {
                 },
                 reason = held.lost(), if !loss_reported => {
                     loss_reported = true;
-                    warn!(lock = self.plan.name, "{} was lost: {reason}", self.plan.name);
+                    warn!(target: SCHEDULE, lock = self.plan.name, "{} was lost: {reason}", self.plan.name);
                     self.watchdog.send(&Request::Terminate(Cause::Lost)).await;
                 }
                 reason = held.stop_requested(), if !stop_forwarded => {
@@ -283,22 +297,34 @@ impl Supervisor<'_> {
 
     fn report_lingering(&mut self) {
         self.lingering = true;
-        let limit = format_duration(self.plan.linger);
-        info!(lock = self.plan.name, "the job has exited; waiting up to {limit} for its remaining processes");
+        let limit = self.plan.linger.describe();
+        info!(lock = self.plan.name, "the job has exited; waiting {limit} for its remaining processes");
+    }
+
+    fn warn_of_leftovers(&self, processes: &str) {
+        warn!(
+            target: SCHEDULE,
+            lock = self.plan.name,
+            "the job exited {} ago and left processes behind, which may hold {} {}: {processes}; pass -o to leave a \
+             daemon alone, or set their time with --linger, such as --linger 10m",
+            format_duration(WARNING_DELAY),
+            self.plan.name,
+            self.plan.linger.describe()
+        );
     }
 
     fn record_cause(&mut self, cause: Cause) {
         let name = &self.plan.name;
         match cause {
-            Cause::Expiring => warn!(lock = name, "{name} could not be renewed in time"),
+            Cause::Expiring => warn!(target: SCHEDULE, lock = name, "{name} could not be renewed in time"),
             Cause::MaxHold => {
-                warn!(lock = name, "the job has held {name} for the --max-hold time; terminating it");
+                warn!(target: SCHEDULE, lock = name, "the job has held {name} for the --max-hold time; terminating it");
             }
             // With `--linger 0s`, the user expects such processes, and has asked to end them.
-            Cause::LeftoverProcesses if self.plan.linger.is_zero() => {
+            Cause::LeftoverProcesses if self.plan.linger == Linger::Chosen(Duration::ZERO) => {
                 self.summary.leftovers_terminated = true;
             }
-            Cause::LeftoverProcesses => {
+            Cause::LeftoverProcesses | Cause::LeftoversTimedOut => {
                 self.summary.leftovers_terminated = true;
                 warn!(
                     target: SCHEDULE,
@@ -309,7 +335,7 @@ impl Supervisor<'_> {
             }
             Cause::Lost | Cause::Orphaned => {}
         }
-        // Leftover processes are not the reason that the job ended.
+        // Ending leftover processes on request does not change the result of the job.
         if cause != Cause::LeftoverProcesses {
             self.cause.get_or_insert(cause);
         }
@@ -317,7 +343,7 @@ impl Supervisor<'_> {
 
     /// Passes a request from `leasehold stop` on to the job, which is not killed however long it takes.
     async fn forward_stop(&mut self, reason: String) {
-        warn!(lock = self.plan.name, "{}; sending it {}", describe_stop(&reason), self.plan.signal);
+        warn!(target: SCHEDULE, lock = self.plan.name, "{}; sending it {}", describe_stop(&reason), self.plan.signal);
         // As for a signal, the result of a main process that has already exited stands.
         self.summary.stop_reason = Some(reason).filter(|_| !self.lingering);
         self.watchdog.send(&Request::Stop).await;
@@ -421,7 +447,7 @@ impl Supervisor<'_> {
             Ok(Outcome::Released | Outcome::StillHeld) => {}
             Ok(Outcome::Lost(reason)) => {
                 if lost.is_none() {
-                    warn!(lock = name, "{name} was lost while the job ran: {reason}");
+                    warn!(target: SCHEDULE, lock = name, "{name} was lost while the job ran: {reason}");
                 }
                 lost = Some(reason.to_string());
                 acquire::close(&client).await;

@@ -24,7 +24,7 @@ use super::deadlines::{Cause, Deadlines, Step};
 use super::ipc::{Event, HoldId, Request, Status, encode};
 use super::job::Plan;
 use super::lease_status::LeaseStatus;
-use super::leftovers::Leftovers;
+use super::leftovers::{self, Leftovers};
 use super::{process_tree, sys};
 use crate::args::OnLost;
 use crate::clock::{self, BootTime};
@@ -180,8 +180,11 @@ impl Watchdog<'_> {
         if self.leftovers.take_notice(now) && self.signalled.is_empty() {
             self.send(&Event::Lingering);
         }
-        if self.leftovers.take_timeout(now) {
-            self.terminate(Cause::LeftoverProcesses);
+        if self.leftovers.take_warning(now) && self.signalled.is_empty() {
+            self.send(&Event::StillLingering(leftovers::describe(main)));
+        }
+        if let Some(cause) = self.leftovers.take_timeout(now) {
+            self.terminate(cause);
         }
     }
 
@@ -226,6 +229,9 @@ impl Watchdog<'_> {
                 if self.deadlines.cause().is_none() {
                     self.lease_status.set_valid_until(valid_until);
                 }
+            }
+            Request::Terminate(Cause::MaxHold) if self.job.is_some_and(|job| job.status.is_some()) => {
+                self.terminate(Cause::LeftoversTimedOut);
             }
             Request::Terminate(cause) => self.terminate(cause),
             Request::Released => self.hold_id = None,
@@ -317,7 +323,7 @@ impl Watchdog<'_> {
             }
         }
         // They have had the signal, and many programs take a second one as an order to abandon their work.
-        if cause == Cause::LeftoverProcesses && self.leftovers.signal() == Some(self.plan.signal as i32) {
+        if cause.ends_only_leftovers() && self.leftovers.signal() == Some(self.plan.signal as i32) {
             return;
         }
         let Some(job) = self.job else { return };

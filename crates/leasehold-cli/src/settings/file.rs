@@ -42,9 +42,6 @@ pub(crate) struct File {
     /// The file that was read, if any.
     #[serde(skip)]
     pub(super) path: Option<PathBuf>,
-    /// The path of the file, if it is an empty regular file.
-    #[serde(skip)]
-    pub(super) empty: Option<PathBuf>,
     /// A default file that was skipped because the user may not enter its directory.
     #[serde(skip)]
     pub(super) inaccessible: Option<PathBuf>,
@@ -106,7 +103,6 @@ impl File {
         file.user = file.user.map(|user| clean(&user).to_owned());
         file.label = file.label.as_deref().map(args::label);
         file.path = Some(path.to_owned());
-        file.empty = (text.trim().is_empty() && path.is_file()).then(|| path.to_owned());
         let secret = file.password.is_some() || file.url.as_deref().is_some_and(super::address::has_password);
         if secret && std::fs::metadata(path).is_ok_and(|metadata| metadata.permissions().mode() & 0o044 != 0)
         {

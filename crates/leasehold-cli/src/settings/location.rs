@@ -7,7 +7,7 @@ use leasehold::ConnectionInfo;
 
 use super::address;
 use super::file::File;
-use crate::log;
+use crate::exit::{self, Failure};
 
 /// Displays as the first host and the database, which are no secrets.
 pub(crate) struct Location<'a> {
@@ -39,28 +39,28 @@ impl fmt::Display for Location<'_> {
     }
 }
 
-/// Warns if `REDIS_URL` selects other locks than the file. An application's shell often has its own `REDIS_URL`.
-pub(super) fn warn_if_replaced(file: &File, redis_url: &str) {
-    let (Some(path), Some(file_url)) = (&file.path, &file.url) else { return };
+/// Fails if `REDIS_URL` selects other locks than the file. An application's shell often has its own `REDIS_URL`.
+pub(super) fn check_agreement(file: &File, redis_url: &str) -> Result<(), Failure> {
+    let (Some(path), Some(file_url)) = (&file.path, &file.url) else { return Ok(()) };
     // An invalid URL in the file names no server, and the caller reports an invalid `REDIS_URL`.
-    let (Ok(replaced), Ok(used)) = (address::parse_url(file_url), address::parse_url(redis_url)) else {
-        return;
+    let (Ok(in_file), Ok(in_variable)) = (address::parse_url(file_url), address::parse_url(redis_url)) else {
+        return Ok(());
     };
-    let (replaced, used) = (Location::of(&replaced), Location::of(&used));
-    if replaced.agrees_with(&used) {
-        return;
+    let (in_file, in_variable) = (Location::of(&in_file), Location::of(&in_variable));
+    if in_file.agrees_with(&in_variable) {
+        return Ok(());
     }
-    let hidden_difference = if replaced.to_string() != used.to_string() {
+    let hidden_difference = if in_file.to_string() != in_variable.to_string() {
         ""
-    } else if replaced.hosts != used.hosts {
+    } else if in_file.hosts != in_variable.hosts {
         ", with another list of hosts"
     } else {
         ", with another Sentinel service"
     };
-    tracing::warn!(
-        target: log::INTERACTIVE,
-        "REDIS_URL ({used}) replaces the server in {} ({replaced}{hidden_difference}); unset REDIS_URL to use the file, \
-         or set LEASEHOLD_URL to keep using {used}",
+    let message = format!(
+        "REDIS_URL ({in_variable}) and {} ({in_file}{hidden_difference}) select different locks; to use the file, start the \
+         command with `env -u REDIS_URL`, or else set LEASEHOLD_URL to the URL of the server that has the locks",
         path.display()
     );
+    Err(Failure::new(exit::CONFIG, message))
 }

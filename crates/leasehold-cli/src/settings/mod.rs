@@ -26,8 +26,6 @@ use self::password::{Password, PasswordFile};
 use crate::args;
 use crate::exit::{self, Failure};
 
-const DEFAULT_URL: &str = "redis://127.0.0.1";
-
 /// The library's limits for the timeouts of a client.
 const TIMEOUTS: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_secs(60);
 
@@ -84,27 +82,19 @@ impl Settings {
         let url = match url {
             Some(url) => Some(url.to_owned()),
             None if input::is_empty("REDIS_URL") => return Err(empty_url("REDIS_URL")),
-            None => variable("REDIS_URL")?.inspect(|url| location::warn_if_replaced(&file, url)),
+            None => {
+                let url = variable("REDIS_URL")?;
+                if let Some(url) = &url {
+                    location::check_agreement(&file, url)?;
+                }
+                url
+            }
         };
         if url.is_some() {
             // The file's password must not be sent to a different server.
             file = file.without_address();
         }
-        let url = url.or_else(|| file.url.clone());
-        if url.is_none() && input::is_empty("LEASEHOLD_URL") {
-            return Err(empty_url("LEASEHOLD_URL"));
-        }
-        if let (None, Some(path)) = (&url, &file.empty) {
-            // A failed deployment can leave an empty file, and a lock on localhost excludes no other machine.
-            tracing::warn!("{} is empty, so the server is the default, {DEFAULT_URL}", path.display());
-        }
-        if let (None, Some(path)) = (&url, &file.inaccessible) {
-            // The file may exist and name the server that the other machines use.
-            tracing::warn!(
-                "permission to look for {} is denied, so the server is the default, {DEFAULT_URL}",
-                path.display()
-            );
-        }
+        let url = url.or_else(|| file.url.clone()).ok_or_else(|| missing_url(&file))?;
         // The command line and the environment take precedence over the file.
         let password_file = |path| PasswordFile::open(FileOption::PASSWORD, path).map(Password::File);
         let password = match (&server.password_file, variable("LEASEHOLD_PASSWORD").transpose()) {
@@ -124,7 +114,7 @@ impl Settings {
             cert: server.cert.clone().or_else(|| file.cert.clone()),
             key: server.key.clone().or_else(|| file.key.clone()),
         };
-        let address = address::parse(url.as_deref().unwrap_or(DEFAULT_URL), &tls)?;
+        let address = address::parse(&url, &tls)?;
         let Config { username: url_user, password: url_password, .. } = address.info.to_fred_node_config()?;
         // The environment may be shared by commands that use different servers, so other URLs ignore this file.
         let sentinel_password =
@@ -250,6 +240,25 @@ impl Settings {
     pub(crate) fn lease(&self, ttl: Option<Duration>) -> Duration {
         ttl.or(self.file.ttl).unwrap_or(Duration::from_secs(30))
     }
+}
+
+/// There is no default server, because a lock on each machine's own server would exclude no other machine.
+fn missing_url(file: &File) -> Failure {
+    if input::is_empty("LEASEHOLD_URL") {
+        return empty_url("LEASEHOLD_URL");
+    }
+    let detail = match (&file.inaccessible, &file.path) {
+        (Some(path), _) => format!(" (permission to look for {} is denied)", path.display()),
+        (None, Some(path)) => format!(" ({} has no url)", path.display()),
+        (None, None) => String::new(),
+    };
+    let path = file.path.as_deref().unwrap_or(Path::new("/etc/leasehold.toml"));
+    let message = format!(
+        "no server is set{detail}; put `LEASEHOLD_URL=redis://HOST` into the environment or the crontab, or \
+         `url = \"redis://HOST\"` into {}, with the same HOST on every machine",
+        path.display()
+    );
+    Failure::new(exit::CONFIG, message)
 }
 
 /// An empty URL is usually a missing secret, and a lock on any other server would exclude no other job.

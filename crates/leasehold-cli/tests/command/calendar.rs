@@ -97,22 +97,19 @@ async fn every_night_runs_once_when_the_clocks_change() {
 }
 
 #[tokio::test]
-async fn every_month_runs_and_a_period_of_months_warns() {
+async fn every_month_runs_and_a_period_of_months_is_refused() {
     let Some(calendar) = Calendar::start().await else { return };
     for month in 1..=4 {
         let time = format!("2027-0{month}-03T03:00:00Z");
         assert_eq!(calendar.run_at(&time, &["--cron", "0 3 3 * *"]).await, format!("{time} 1"));
     }
-    for (period, warns) in
-        [("1month", true), ("1 Year", true), ("2months 1d", true), ("30d", false), ("5m", false)]
-    {
+    for period in ["1month", "1 Year", "2months 1d"] {
         let output = calendar.run(&["--once-per", period], "echo ran").await;
-        assert_eq!((output.code, &*output.out), (Some(0), "ran\n"));
-        assert_eq!(
-            output.err.contains("not calendar units") && output.err.contains("--cron"),
-            warns,
-            "{output:?}"
-        );
+        assert_eq!((output.code, &*output.out), (Some(64), ""), "{output:?}");
+        assert!(output.err.contains("--cron @monthly"), "{output:?}");
+    }
+    for options in [["--cron", "@monthly"], ["--once-per", "30d"], ["--once-per", "5m"]] {
+        assert_eq!(calendar.run(&options, "echo ran").await.out, "ran\n", "{options:?}");
     }
 }
 

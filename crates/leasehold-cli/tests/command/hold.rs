@@ -126,3 +126,15 @@ async fn fence_shows_the_counter_and_never_lowers_it() {
     assert!(lock.acquire().await.unwrap().token().sequence() > last + 60_000_000);
     assert_fails(&server, &["fence", "raise", "orders", "--at-least", "9007199254740000"], 64).await;
 }
+
+#[tokio::test]
+async fn acquire_requires_its_lease() {
+    let server = Server::start().await;
+    let acquire = async |options: &[&str]| {
+        let mut command = leasehold(&server, &["-q", "acquire", "a", "--no-wait", "--config=/dev/null"]);
+        execute(command.args(options).env_remove("LEASEHOLD_TTL")).await
+    };
+    let refused = acquire(&[]).await;
+    assert!(refused.code == Some(64) && refused.err.contains("--ttl 10m"), "{refused:?}");
+    assert_eq!(acquire(&["--ttl", "10m"]).await.code, Some(0));
+}

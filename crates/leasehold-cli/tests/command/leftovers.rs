@@ -46,11 +46,44 @@ async fn leftovers_are_terminated_silently_without_a_linger_time() {
     assert!(job_processes(output.out.trim()).is_empty());
 }
 
-/// dash reads the `job &> log` of bash as `job & > log`, which this line spells out for every `sh`.
+#[tokio::test]
+async fn leftovers_that_reach_max_hold_fail_the_job_but_close_its_slot() {
+    let server = Server::start().await;
+    let call = async |arguments: &[&str]| execute(&mut leasehold(&server, arguments)).await;
+    let run = ["-q", "run", "a", "--cron=@yearly", "--tz=UTC", "--attempts=2", "--max-hold=2s"];
+    let line = [&run[..], &["-c", "echo $LOCK_HOLDER; sleep 600 &"]].concat();
+    let output = call(&line).await;
+    assert!(output.code == Some(124) && output.err.contains("--linger"), "{output:?}");
+    assert!(job_processes(output.out.trim()).is_empty());
+
+    let other_host = call(&line).await;
+    assert_eq!((other_host.code, &*other_host.out), (Some(0), ""), "{other_host:?}");
+    let jobs = call(&["jobs", "a", "--json"]).await;
+    let job = jobs.json_lines().remove(0);
+    assert!(jobs.code == Some(1) && job["state"] == "failed", "{job}");
+    assert!(job["last_failure"]["error"].as_str().unwrap().contains("processes were terminated"), "{job}");
+    let metrics = call(&["jobs", "a", "--prometheus"]).await.out;
+    assert!(metrics.contains(r#"leasehold_job_failed{name="a"} 1"#), "{metrics}");
+
+    assert_eq!(call(&[&run[..], &["--force", "true"]].concat()).await.code, Some(0));
+    assert_eq!(call(&["jobs", "a"]).await.code, Some(0));
+}
+
+#[tokio::test]
+async fn leftovers_of_a_failed_job_leave_its_slot_open() {
+    let server = Server::start().await;
+    let job = "echo $LOCK_ATTEMPT; [ $LOCK_ATTEMPT = 2 ] || { sleep 600 & exit 3; }";
+    let line = ["run", "a", "--cron=@yearly", "--tz=UTC", "--attempts=2", "--max-hold=2s", "-c", job];
+    for (code, attempt) in [(124, "1\n"), (0, "2\n")] {
+        let output = execute(&mut leasehold(&server, &line)).await;
+        assert_eq!((output.code, &*output.out), (Some(code), attempt), "{output:?}");
+    }
+}
+
 #[tokio::test]
 async fn terminating_a_job_that_sh_started_in_the_background_is_reported_with_quiet() {
     let server = Server::start().await;
-    let arguments = ["-q", "run", "a", "--cron=@yearly", "--linger=200ms", "-c", "sleep 600 & > /dev/null"];
+    let arguments = ["-q", "run", "a", "--cron=@yearly", "--linger=200ms", "-c", "sleep 600 &"];
     let output = execute(&mut leasehold(&server, &arguments)).await;
     assert!(output.err.contains("left processes behind"), "{output:?}");
 }

@@ -52,16 +52,6 @@ async fn a_configuration_file_works_or_the_cause_is_named() {
 }
 
 #[tokio::test]
-async fn an_empty_configuration_file_does_not_select_the_default_server_silently() {
-    let file = temp_dir("empty-configuration").join("leasehold.toml");
-    std::fs::write(&file, "\n").unwrap();
-    // `--ca` is refused without TLS, so the command never connects to the default server.
-    let output = execute(unconfigured(&["show", "a", "--ca", "/dev/null", "--config"]).arg(&file)).await;
-    assert_eq!(output.code, Some(78), "{output:?}");
-    assert!(output.err.contains("leasehold.toml is empty"), "{output:?}");
-}
-
-#[tokio::test]
 async fn a_pem_file_works_or_the_cause_is_named() {
     let server = Server::builder().tls().start().await;
     let dir = temp_dir("saved-pem");

@@ -249,3 +249,31 @@ async fn a_password_that_the_server_repeats_is_not_printed() {
         assert_refused(&mut command, 77, "unknown command 'AUTH'", PASSWORD).await;
     }
 }
+
+#[tokio::test]
+async fn a_value_or_an_argument_in_the_name_of_a_program_is_neither_printed_nor_stored() {
+    let server = Server::start().await;
+    let dir = temp_dir("secret-program");
+    let assignment = format!("PGPASSWORD={PASSWORD}");
+    write(&dir, &format!("file={PASSWORD}"), "");
+    write(&dir, "my report", "");
+    for (program, shown) in [
+        (assignment.clone(), "run PGPASSWORD=...:"),
+        (format!("{assignment} dump"), "run PGPASSWORD=...:"),
+        (format!("dump -p{PASSWORD} --a=b"), "run dump ...:"),
+        (format!("./dump\t{PASSWORD}"), "run ./dump ...:"),
+        (format!("./file={PASSWORD}"), "run ./file=...:"),
+        ("./my report".to_owned(), "run ./my report:"),
+    ] {
+        for arguments in [
+            &["-vv", "run", "a", "--summary-fd=1", "--", &program][..],
+            &["-vv", "cron", "a", "@yearly", "--tz=UTC", "--", &program],
+            &["-vv", "run", "a", "--cron=@yearly", "--tz=UTC", "--", &program],
+            &["jobs", "a", "--json"],
+            &["show", "a"],
+        ] {
+            let output = format!("{:?}", execute(leasehold(&server, arguments).current_dir(&dir)).await);
+            assert!(output.contains(shown) && !output.contains(PASSWORD), "{arguments:?}: {output}");
+        }
+    }
+}

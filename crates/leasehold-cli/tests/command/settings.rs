@@ -32,13 +32,13 @@ async fn only_a_default_file_in_an_inaccessible_directory_is_skipped() {
     set_mode(&home, 0o000);
     let skipped = execute(&mut run()).await;
     let named = execute(run().env("LEASEHOLD_CONFIG", &file)).await;
-    // The invalid --kill-after ends the command before it connects to the default server.
+    // The invalid --kill-after keeps the command from connecting to a server in /etc/leasehold.toml.
     let without_url = execute(run().env_remove("REDIS_URL").env("LEASEHOLD_KILL_AFTER", "1h")).await;
     set_mode(&home, 0o700);
     assert_eq!((skipped.code, &*skipped.err), (Some(0), ""));
     assert!(named.code == Some(78) && named.err.contains("Permission denied"), "{named:?}");
     if !Path::new("/etc/leasehold.toml").exists() {
-        assert!(without_url.err.contains("so the server is the default"), "{without_url:?}");
+        assert!(without_url.err.contains("permission to look for"), "{without_url:?}");
     }
 
     std::fs::create_dir(home.join(".config")).unwrap();
@@ -61,7 +61,7 @@ async fn flags_override_the_environment_which_overrides_the_file() {
         (&[][..], &[][..], Some("file")),
         (&[], &[("LEASEHOLD_PREFIX", prefix("env"))], Some("env")),
         (&["--prefix", &flag], &[("LEASEHOLD_PREFIX", prefix("env"))], Some("flag")),
-        (&[], &[("REDIS_URL", nowhere.to_owned())], None),
+        (&[], &[("LEASEHOLD_URL", nowhere.to_owned())], None),
         (&[], &[("REDIS_URL", nowhere.to_owned()), ("LEASEHOLD_URL", server.url())], Some("file")),
         (&["--url", nowhere], &[("LEASEHOLD_URL", server.url())], None),
     ] {
@@ -144,7 +144,7 @@ async fn credentials_in_the_file_apply_only_to_its_url() {
         assert_eq!(output.code, Some(1), "{text} {arguments:?}: {output:?}");
     };
     let other = "url = \"rediss://127.0.0.1:1\"\nuser = \"cron\"\npassword-file = \"/nonexistent\"\n";
-    show(other, &[], &[("REDIS_URL", &url)]).await;
+    show(&other.replace("127.0.0.1:1", address), &[], &[("REDIS_URL", &url)]).await;
     show(&format!("{other}ca = \"/nonexistent\"\n"), &[], &[("LEASEHOLD_URL", &url)]).await;
     // A password from the environment does apply to `--url`.
     let named = format!("redis://{user}@{address}");

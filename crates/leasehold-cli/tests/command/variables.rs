@@ -35,8 +35,7 @@ async fn an_empty_url_never_selects_another_server() {
         let output = execute(command.env("LEASEHOLD_URL", server.url())).await;
         assert_eq!(output.code, Some(1), "{output:?}");
     }
-    // `--ca` is refused without TLS, so the command never connects to the default server.
-    let mut command = unconfigured(&["show", "a", "--ca", "/dev/null", "--config", "/dev/null"]);
+    let mut command = unconfigured(&["show", "a", "--config", "/dev/null"]);
     let output = execute(command.env("LEASEHOLD_URL", "")).await;
     assert!(output.code == Some(78) && output.err.contains("LEASEHOLD_URL is empty"), "{output:?}");
 }
