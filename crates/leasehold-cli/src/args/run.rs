@@ -19,13 +19,8 @@ const EXIT_CODES: &str = "  the job's  The job ran and held the lock throughout
   75         The lock is busy, --retry-after has not passed, or a job with --slot is paused
   76         The slot has no attempts left, or its run was stopped; see `leasehold retry`
   77         Authentication failed or a permission is missing
-<<<<<<< HEAD
-  78         The settings are invalid, or the job has another zone or command line than its record
-  124        The job reached --max-hold
-=======
-  78         The URL is missing, ambiguous or invalid, or the configuration file is invalid
+  78         The settings are missing or invalid, or the job's record has another zone or command
   124        The job reached --max-hold, or its remaining processes timed out; see --linger
->>>>>>> 5481f1ae (Refuse what the command cannot know, and report jobs that it cuts short)
   125        leasehold itself failed
   126        The job's program cannot be executed
   127        The job's program was not found
