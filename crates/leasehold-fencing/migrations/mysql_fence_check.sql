@@ -22,8 +22,8 @@
 --   claim. Each wait ends after innodb_lock_wait_timeout. The procedure never ends another session.
 --
 -- The caller's session
---   After an error, the procedure rolls the transaction back and starts a read-only one. Outside a transaction, it only
---   commits the claims. It uses a savepoint, a prepared statement and a variable whose names start with leasehold_.
+--   After an error, the procedure rolls the transaction back and starts a read-only one. Outside a transaction, it fails
+--   and starts none. It uses a savepoint, a prepared statement and a variable whose names start with leasehold_.
 --
 -- Privileges
 --   The procedure runs with the caller's privileges: EXECUTE on it, and SELECT, INSERT and UPDATE on fence_mark.
@@ -34,7 +34,7 @@
 CREATE /*M! OR REPLACE */ PROCEDURE /*!80029 IF NOT EXISTS */ fence_check(tokens MEDIUMTEXT CHARACTER SET utf8mb4)
 MODIFIES SQL DATA
 SQL SECURITY INVOKER
-COMMENT 'leasehold_v3'
+COMMENT 'leasehold_v4'
 BEGIN
     -- Each entry has the form <token>,<resource in hexadecimal>. The lists have a space before each entry.
     DECLARE entries, remaining, entry, token MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin DEFAULT '';
@@ -65,9 +65,6 @@ BEGIN
         SAVEPOINT leasehold_check;
         RELEASE SAVEPOINT leasehold_check;
     END;
-    IF is_autocommit THEN
-        START TRANSACTION;
-    END IF;
 
     -- Step 1: parse the tokens and sort them. All clients lock marks in this order, so two calls cannot deadlock.
     SET remaining = TRIM(REGEXP_REPLACE(COALESCE(tokens, ''), _utf8mb4 X'5B090A0C0D5D', ' ')); -- [\t\n\f\r]
@@ -126,6 +123,11 @@ BEGIN
     END;
     END WHILE;
 
+    IF is_autocommit THEN
+        SIGNAL SQLSTATE 'LH005' SET MESSAGE_TEXT =
+            'LH005 fence_check protects nothing in autocommit mode: call it after BEGIN, in the transaction that reads and writes';
+    END IF;
+
     -- Step 2: read the marks without locks, to learn which tokens have to claim. Two claims that both upgraded a shared
     -- lock would deadlock.
     SAVEPOINT leasehold_check;
@@ -160,7 +162,7 @@ BEGIN
     -- shows the session's isolation level, but not one that SET TRANSACTION has chosen.
     BEGIN
         DECLARE savepoints, rollbacks, rollbacks_after BIGINT DEFAULT 0;
-        IF LOCATE('y', claims) > 0 AND NOT is_autocommit
+        IF LOCATE('y', claims) > 0
             AND /*M! @@tx_isolation */ /*!80000 @@transaction_isolation */ IN ('REPEATABLE-READ', 'SERIALIZABLE')
         THEN
             SELECT SUM(IF(variable_name = 'Handler_savepoint', variable_value, 0)),
@@ -240,9 +242,6 @@ BEGIN
     -- This comes last, so that a stale token is reported as stale.
     IF has_old_snapshot THEN
         SIGNAL SQLSTATE 'LH004' SET MESSAGE_TEXT =
-            'LH004 fence_check cannot claim after another statement: call it first, or commit a call before this transaction';
-    END IF;
-    IF is_autocommit THEN
-        COMMIT AND NO CHAIN NO RELEASE;
+            'LH004 fence_check cannot claim after another statement: call it first, or commit a call in an earlier transaction';
     END IF;
 END;

@@ -11,6 +11,10 @@
 -- Tables
 --   The functions read and write fence_mark. A call that waits also reads pg_locks, pg_stat_activity and pg_database.
 --
+-- Trigger
+--   The deferred trigger fence_refuse_autocommit on fence_mark fails a call that claims in autocommit mode. It runs only
+--   after a claim of fence_check, which describes its statement in the transaction's setting leasehold.claim.
+--
 -- Locks, all held until the caller's transaction ends
 --   For each token, fence_check locks the mark's row and takes an advisory lock. Both are exclusive for a claim, and
 --   shared otherwise. A claim takes two more shared advisory locks, which show its sequence to other sessions.
@@ -37,13 +41,16 @@
 -- This file is one statement. Running it again replaces the functions and keeps their grants, unless a later version is
 -- installed. That undoes changes made with ALTER FUNCTION. Only their owner can replace them. Other roles get a warning
 -- if the functions are outdated, and an error if they need a repair, as they do after their schema has been renamed.
+--
+-- Creating the trigger needs the privilege TRIGGER on fence_mark. It waits for up to 1 s for open claims, and blocks new
+-- ones until the migration commits. If it fails, the file raises a warning, and the functions work without the trigger.
 DO $install$
 DECLARE
     -- The installer at the end of this file replaces @schema@, so the caller's search_path does not matter.
     functions CONSTANT text := $functions$
 
 CREATE OR REPLACE FUNCTION @schema@.fence_check(tokens text) RETURNS void LANGUAGE plpgsql AS $body$
-<<leasehold_v3>>
+<<leasehold_v4>>
 DECLARE
     sorted CONSTANT text[] := @schema@.fence_split(tokens);
     token record;
@@ -72,6 +79,7 @@ DECLARE
     -- A shared row lock can overtake a waiting update. Advisory locks are granted in order, so they come first.
     lock_key CONSTANT bigint := @schema@.fence_lock_key(token_resource);
     mark record;
+    ignored text;
 BEGIN
     SELECT seq, holder INTO mark FROM @schema@.fence_mark WHERE resource = token_resource;
     -- A sequence of 10^15 or more is a Unix time in microseconds. Only such marks are pruned, and leave a floor.
@@ -103,9 +111,47 @@ BEGIN
     IF NOT @schema@.fence_try_claim_lock(lock_key, token_seq) THEN
         RETURN 'exclusive';
     END IF;
+    -- Any value enables the trigger. The statement is described only afterwards, because SET CONSTRAINTS ALL IMMEDIATE
+    -- makes the trigger run within the INSERT, where it must not fail.
+    ignored := set_config('leasehold.claim', 'started', true);
     INSERT INTO @schema@.fence_mark AS stored (resource, seq, holder) VALUES (token_resource, token_seq, token_holder)
     ON CONFLICT (resource) DO UPDATE SET seq = token_seq, holder = token_holder WHERE stored.seq < token_seq;
+    ignored := set_config('leasehold.claim', concat(statement_timestamp(), '|', current_query()), true);
     RETURN CASE WHEN NOT FOUND THEN 'exclusive' END;
+END
+$body$;
+
+-- Runs when a claim commits, and fails if the call was a transaction of its own. The call cannot tell that itself: a
+-- client may send further statements before it ends an implicit transaction.
+CREATE OR REPLACE FUNCTION @schema@.fence_refuse_autocommit() RETURNS trigger LANGUAGE plpgsql AS $body$
+BEGIN
+    -- Every later message with a statement, including COMMIT, has a new timestamp.
+    IF NOT starts_with(current_setting('leasehold.claim'), concat(statement_timestamp(), '|')) THEN
+        RETURN NULL;
+    END IF;
+    DECLARE
+        claim CONSTANT text := current_setting('leasehold.claim');
+        message CONSTANT text := substr(claim, strpos(claim, '|') + 1);
+        string_or_comment CONSTANT text := E'''[^'']*''|-{2}[^\n\r]*|/[*](?:(?!/[*]|[*]/).)*[*]/';
+        -- One SELECT, which calls no other function except in the argument.
+        only_the_call CONSTANT text :=
+            E'^[\\s;]*select[^(;]*\\mfence_check"?\\s*[(](?:[^();]|[(][^();]*[)])*[)][^(;]*[\\s;]*$';
+    BEGIN
+        -- The transaction's other claims need not repeat this check.
+        PERFORM set_config('leasehold.claim', '', true);
+        IF regexp_replace(message, string_or_comment, ' ', 'g') !~* only_the_call THEN
+            RETURN NULL;
+        END IF;
+    END;
+    -- A call at the end of a pipeline protects the writes before it.
+    IF EXISTS (
+        SELECT FROM pg_locks JOIN pg_class ON pg_class.oid = relation
+        WHERE pid = pg_backend_pid() AND mode <> 'AccessShareLock' AND relkind <> 'i' AND relation <> TG_RELID)
+    THEN
+        RETURN NULL;
+    END IF;
+    RAISE 'LH005 fence_check protects nothing in autocommit mode: call it after BEGIN, in the transaction that reads and writes'
+    USING ERRCODE = 'LH005', HINT = 'To commit only the claim, run BEGIN, the call and COMMIT.';
 END
 $body$;
 
@@ -387,7 +433,7 @@ $body$;
 GRANT EXECUTE ON FUNCTION
     @schema@.fence_try_lock, @schema@.fence_floor_above, @schema@.fence_lock_key, @schema@.fence_try_claim_lock,
     @schema@.fence_split, @schema@.fence_parse, @schema@.fence_wait, @schema@.fence_sessions,
-    @schema@.fence_end_if_frozen
+    @schema@.fence_end_if_frozen, @schema@.fence_refuse_autocommit
 TO PUBLIC;
 
 $functions$;
@@ -403,6 +449,7 @@ $functions$;
     template text;
     script text;
     needs_repair boolean;
+    user_timeout CONSTANT text := current_setting('lock_timeout');
 BEGIN
     -- Without this lock, an earlier version could replace a later one that is being installed.
     PERFORM pg_advisory_xact_lock(hashtextextended('', marks::oid::bigint));
@@ -445,7 +492,30 @@ BEGIN
                 'repaired (%); run this migration as its owner', SQLERRM USING ERRCODE = 'insufficient_privilege';
         ELSIF installed_version < version THEN
             RAISE WARNING 'fence_check was not upgraded (%); run this migration as its owner', SQLERRM;
+            RETURN;
         END IF;
+    END;
+
+    IF EXISTS (SELECT FROM pg_trigger WHERE tgrelid = marks AND tgname = 'fence_refuse_autocommit') THEN
+        RETURN;
+    END IF;
+    BEGIN
+        -- CREATE TRIGGER would lock the table before it checks the privilege.
+        IF NOT has_table_privilege(marks, 'TRIGGER') THEN
+            RAISE 'this role lacks the privilege TRIGGER' USING ERRCODE = 'insufficient_privilege';
+        END IF;
+        -- New claims queue behind CREATE TRIGGER, so it must not wait long for a frozen holder.
+        IF user_timeout::interval NOT BETWEEN '1 ms' AND '1 s' THEN
+            SET LOCAL lock_timeout = '1s';
+        END IF;
+        EXECUTE format(
+            'CREATE CONSTRAINT TRIGGER fence_refuse_autocommit AFTER INSERT OR UPDATE ON %1$s.fence_mark '
+            'INITIALLY DEFERRED FOR EACH ROW WHEN (current_setting(''leasehold.claim'', true) <> '''') '
+            'EXECUTE FUNCTION %1$s.fence_refuse_autocommit()', marks_schema);
+        PERFORM set_config('lock_timeout', user_timeout, true);
+    EXCEPTION WHEN insufficient_privilege OR lock_not_available OR deadlock_detected THEN
+        RAISE WARNING 'fence_check cannot refuse calls in autocommit mode, because its trigger was not created (%); '
+            'run this migration again as the owner of fence_mark, while no claim stays open', SQLERRM;
     END;
 END
 $install$;

@@ -53,6 +53,19 @@ impl FenceCheck for MySqlConnection {
     }
 }
 
+pub trait CommitClaim {
+    /// Calls `fence_check` in a transaction of its own, and commits it.
+    async fn commit_claim(&self, tokens: impl AsRef<[Token]>) -> Result<(), FenceError<Error>>;
+}
+
+impl<DB: Database<Connection: FenceCheck>> CommitClaim for Pool<DB> {
+    async fn commit_claim(&self, tokens: impl AsRef<[Token]>) -> Result<(), FenceError<Error>> {
+        let mut tx = self.begin().await.map_err(FenceError::Store)?;
+        tx.fence_check(tokens).await?;
+        tx.commit().await.map_err(FenceError::Store)
+    }
+}
+
 pub trait BeginAt<DB: Database> {
     async fn begin_at(&self, level: &str) -> Transaction<'static, DB>;
 }

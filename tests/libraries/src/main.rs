@@ -88,12 +88,13 @@ async fn check_diesel_under_a_lock(admin: &Client, url: &str) -> Result {
 async fn check_repair(admin: &Client, url: &'static str) -> Result {
     let locks = leasehold::memory::Store::new().client();
     let guard = locks.lock("lock:repair")?.acquire().await?;
-    with_repair::valid_token(&guard, admin).await?;
+    let mut db = connect(url).await?;
+    with_repair::valid_token(&guard, &mut db).await?;
     let move_mark = "UPDATE fence_mark SET seq = seq + 3600000000 WHERE resource = 'lock:repair'";
 
     admin.batch_execute(move_mark).await?;
-    let token = with_repair::valid_token(&guard, admin).await?;
-    with_tokio_postgres::ship(&mut connect(url).await?, &token).await?;
+    let token = with_repair::valid_token(&guard, &mut db).await?;
+    with_tokio_postgres::ship(&mut db, &token).await?;
     assert_eq!(take_state(admin).await?, "shipped");
 
     admin.batch_execute(move_mark).await?;

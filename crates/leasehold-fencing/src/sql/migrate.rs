@@ -13,7 +13,9 @@ impl<DB: Dialect> SqlFence<DB> {
     /// `fence_prune`.
     ///
     /// Every service can call this at every start. Concurrent calls succeed, and once the table exists, the
-    /// call needs no right to create anything and waits for no transaction.
+    /// call needs no right to create anything. It waits for no transaction, except for up to 1 s if it has to create
+    /// the trigger with which PostgreSQL refuses `fence_check` in autocommit mode. If it cannot create that trigger, it
+    /// logs a warning, and the next call tries again.
     ///
     /// If the database refuses to install or repair a routine, this logs a warning and succeeds. If your service depends
     /// on the routines, call [`migrate_strict`](Self::migrate_strict) instead.
@@ -126,6 +128,11 @@ async fn install_routines<DB: Dialect>(
         Routines::Current => {}
         Routines::Incomplete if installed.as_ref().is_err_and(DB::may_hide_routines) => {}
         Routines::Missing | Routines::Incomplete => return installed,
+        Routines::WithoutTrigger => tracing::warn!(
+            error = installed.err().map(tracing::field::display),
+            "fence_check works, but accepts calls in autocommit mode, which protect nothing, because migrate cannot \
+             create its trigger. Run the migration again as the owner of fence_mark, while no claim stays open"
+        ),
         Routines::Outdated => tracing::warn!(
             error = installed.err().map(tracing::field::display),
             "fence_check is outdated, or fence_prune is, and migrate cannot replace them; they still work, but lack \

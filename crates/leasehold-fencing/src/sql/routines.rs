@@ -2,7 +2,7 @@
 
 /// The version that the files in `migrations` state in their label, `leasehold_v<number>`.
 #[cfg(any(feature = "postgres", feature = "mysql"))]
-const VERSION: u32 = 3;
+const VERSION: u32 = 4;
 
 /// What a database has installed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -13,6 +13,8 @@ pub enum Routines {
     Outdated,
     /// `fence_check` has the current version, but a routine is missing or was changed.
     Incomplete,
+    /// The routines are current, but PostgreSQL lacks the trigger that refuses a call in autocommit mode.
+    WithoutTrigger,
     /// There is nothing to install, also because a later release has installed its routines.
     Current,
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use leasehold_fencing::{FenceError, MySqlFence, PgFence, SqlFence, Token};
 use leasehold_testdb::databases;
-use leasehold_testdb::fence_check::{FenceCheck as _, on_each_server, sqlstate};
+use leasehold_testdb::fence_check::{CommitClaim as _, FenceCheck as _, on_each_server, sqlstate};
 use leasehold_testdb::tokens::{token, unique_name};
 use leasehold_testkit::eventually;
 use sqlx::mysql::{MySqlDatabaseError, MySqlPoolOptions};
@@ -36,7 +36,7 @@ impl Claimant {
     async fn claim(self, pool: &PgPool, token: &Token) -> Result<(), FenceError<Error>> {
         match self {
             Self::Fence => PgFence::new("orders").claim(pool, token).await.map(drop),
-            Self::Function => pool.acquire().await.unwrap().fence_check(token).await,
+            Self::Function => pool.commit_claim(token).await,
         }
     }
 }

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use leasehold_fencing::{Dialect, FenceError, SqlFence, conformance};
 use leasehold_testdb::databases::{self, WaitUntilBlocked as _};
 use leasehold_testdb::fence_check::{
-    BeginAt as _, FenceCheck as _, FunctionStore, LEVELS, on_each_server, sqlstate,
+    BeginAt as _, CommitClaim as _, FenceCheck as _, FunctionStore, LEVELS, on_each_server, sqlstate,
 };
 use leasehold_testdb::sql_store::{MySqlStore, PgStore};
 use leasehold_testdb::tokens::{token, unique_name};
@@ -89,8 +89,9 @@ async fn fence_check_decodes_every_name_as_the_fence_stores_it() {
     let [first, second, third, fourth] = &tokens;
     let text = format!("\n{fourth}\t{first}  {third}\r\n{first} {second} ");
     on_each_server!(|pool| {
-        let mut connection = pool.acquire().await.unwrap();
-        connection.fence_check_text(Some(&text)).await.unwrap();
+        let mut tx = pool.begin().await.unwrap();
+        tx.fence_check_text(Some(&text)).await.unwrap();
+        tx.commit().await.unwrap();
         for ours in &tokens {
             let duplicate = token(ours.resource(), 7, 2);
             let mut with_duplicate = tokens.to_vec();
@@ -98,7 +99,7 @@ async fn fence_check_decodes_every_name_as_the_fence_stores_it() {
             with_duplicate.push(duplicate.clone());
             for error in [
                 SqlFence::new("orders").claim(&pool, &duplicate).await.unwrap_err(),
-                connection.fence_check(&with_duplicate).await.unwrap_err(),
+                pool.commit_claim(&with_duplicate).await.unwrap_err(),
             ] {
                 assert!(
                     matches!(&error, FenceError::Duplicate { ours, .. } if *ours == duplicate),
@@ -116,7 +117,7 @@ async fn stale_token_is_refused_without_waiting_for_an_open_claim() {
         fence().claim(&pool, &token("orders/1", 7, 1)).await.unwrap();
         let mut open = pool.begin().await.unwrap();
         open.fence_check(token("orders/1", 8, 2)).await.unwrap();
-        let outcome = pool.acquire().await.unwrap().fence_check(token("orders/1", 6, 3)).await;
+        let outcome = pool.commit_claim(token("orders/1", 6, 3)).await;
         assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{outcome:?}");
     });
 }
@@ -149,7 +150,7 @@ async fn claim_in_a_transaction_sees_the_last_commit_or_refuses() {
                 if let Err(error) = tx.fence_check(&ours).await {
                     assert!(error.to_string().contains("LH004") && level != "READ COMMITTED", "{error}");
                     assert!(error.to_string().contains("READ COMMITTED transaction"), "{error}");
-                    pool.acquire().await.unwrap().fence_check(&ours).await.unwrap();
+                    pool.commit_claim(&ours).await.unwrap();
                     tx = pool.begin_at(level).await;
                     tx.fence_check(&ours).await.unwrap();
                 }
@@ -287,7 +288,7 @@ async fn fence_check_and_sql_fence_exclude_each_other() {
         let outcome = check.await;
         assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{outcome:?}");
 
-        pool.acquire().await.unwrap().fence_check(token("orders/é", 9, 3)).await.unwrap();
+        pool.commit_claim(token("orders/é", 9, 3)).await.unwrap();
         let outcome = fence().begin(&pool, &new).await;
         assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{outcome:?}");
     });
@@ -308,6 +309,6 @@ async fn open_first_claim_does_not_block_other_resources() {
             open.push(tx);
         }
         let others = ["a", "bb", "cc", "e"].map(|name| token(name, 1_800_000_000_000_000, 1));
-        pool.acquire().await.unwrap().fence_check(others).await.unwrap();
+        pool.commit_claim(others).await.unwrap();
     });
 }

@@ -1,5 +1,6 @@
 //! Tests the SQL fences on PostgreSQL, MariaDB, MySQL and SQLite.
 
+mod autocommit;
 mod claims;
 mod cluster;
 mod commit;

@@ -62,9 +62,10 @@ async fn sql_and_rust_parse_random_arguments_alike() {
 
     on_each_server!(|pool| {
         let is_mysql = sqlx::ConnectOptions::to_url_lossy(&*pool.connect_options()).scheme() == "mysql";
-        let mut connection = pool.acquire().await.unwrap();
         for text in &arguments {
-            let checked = connection.fence_check_text(Some(text)).await;
+            let mut tx = pool.begin().await.unwrap();
+            let checked = tx.fence_check_text(Some(text)).await;
+            tx.commit().await.unwrap();
             let Some(tokens) = expected_tokens(text, is_mysql) else {
                 assert_eq!(checked.map_err(|error| sqlstate(&error)), Err("LH003".to_owned()), "{text:?}");
                 continue;
@@ -80,7 +81,7 @@ async fn sql_and_rust_parse_random_arguments_alike() {
                     "{text:?}"
                 );
             }
-            raw_sql("DELETE FROM fence_mark").execute(&mut *connection).await.unwrap();
+            raw_sql("DELETE FROM fence_mark").execute(&pool).await.unwrap();
         }
     });
 }

@@ -7,7 +7,7 @@ use leasehold_testdb::{databases, server};
 use sqlx::postgres::{PgConnectOptions, PgPoolOptions};
 use sqlx::{PgPool, query, query_scalar};
 
-use super::{migrate, prune, starvation};
+use super::{autocommit, migrate, prune, starvation};
 
 const INCREMENT: &str = "UPDATE register SET value = value + 1 WHERE name = $1";
 
@@ -21,6 +21,10 @@ async fn works_wherever_plain_transactions_work() {
     let host = target.get_socket().map_or(target.get_host(), |socket| socket.to_str().unwrap());
     let pgbouncer = server::pgbouncer(&program, host, target.get_port());
     let options = pgbouncer.url.parse::<PgConnectOptions>().unwrap().database(target.get_database().unwrap());
+    // Outside a transaction, sqlx prepares and runs a statement in the same session only while PgBouncer has just one.
+    let single = PgPoolOptions::new().max_connections(1).connect_with(options.clone()).await.unwrap();
+    autocommit::check_refused_in_postgres(&single).await;
+    autocommit::check_correct_uses_in_postgres(&single).await;
     for cache_capacity in [0, 100] {
         let options = options.clone().statement_cache_capacity(cache_capacity);
         let pool = PgPoolOptions::new().max_connections(8).connect_with(options).await.unwrap();

@@ -20,8 +20,11 @@ const MYSQL_CHECK: &str = include_str!("../../../migrations/mysql_fence_check.sq
 const MYSQL_PRUNE: &str = include_str!("../../../migrations/mysql_fence_prune.sql");
 
 /// The digest of the routines in each version from 2 on. A version that has been released must keep its digest.
-const DIGESTS: [(u32, &str); 2] =
-    [(2, "25a40627143e758b0621651b90f4940b6f5e1573"), (3, "59c739218260d230e2a013f8f673d3c541203748")];
+const DIGESTS: [(u32, &str); 3] = [
+    (2, "25a40627143e758b0621651b90f4940b6f5e1573"),
+    (3, "59c739218260d230e2a013f8f673d3c541203748"),
+    (4, "e2a7be2f843f5c13bd9862cfbe29ad6fafbcd25c"),
+];
 
 #[test]
 fn changed_routine_has_a_new_version() {
@@ -198,7 +201,7 @@ async fn white_space_and_comments_are_not_damage_in_postgres() {
         ("indented", POSTGRES_FUNCTIONS.replace('\n', "\n\t  ")),
         ("no blank lines", POSTGRES_FUNCTIONS.replace("\n\n", "\n")),
         ("no spaces around an operator", POSTGRES_FUNCTIONS.replace(" := ", ":=")),
-        ("spaces in the label", POSTGRES_FUNCTIONS.replace("<<leasehold_v3>>", "<< leasehold_v3 >>")),
+        ("spaces in the label", POSTGRES_FUNCTIONS.replace("<<leasehold_v4>>", "<< leasehold_v4 >>")),
         ("no comments", code.join("\n")),
         ("line comments", POSTGRES_FUNCTIONS.replace("END IF;", "END IF; -- it's /* ours")),
         ("block comments", POSTGRES_FUNCTIONS.replace("END IF;", "END/** it's\n -- ours **/IF;")),

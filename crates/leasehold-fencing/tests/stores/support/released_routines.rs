@@ -6,7 +6,7 @@ use sqlx::{AssertSqlSafe, MySqlPool, PgPool, query_scalar, raw_sql};
 pub(crate) struct Release {
     version: &'static str,
     pub(crate) routine_version: u32,
-    postgres: &'static str,
+    pub(crate) postgres: &'static str,
     mysql: &'static [&'static str],
 }
 
@@ -30,7 +30,7 @@ const V0_6: Release = Release {
 };
 
 /// Version 3 of both routines.
-const V0_7: Release = Release {
+pub(crate) const V0_7: Release = Release {
     version: "0.7.0",
     routine_version: 3,
     postgres: include_str!("released/0.7.0/postgres_fence_check.sql"),
@@ -53,7 +53,7 @@ impl ReleasedRoutines for PgPool {
         println!("with the routines of {}", release.version);
         let all = "SELECT string_agg(proname, ', ') FROM pg_proc WHERE starts_with(proname, 'fence_')";
         let names: String = query_scalar(all).fetch_one(self).await.unwrap();
-        raw_sql(AssertSqlSafe(format!("DROP FUNCTION {names}"))).execute(self).await.unwrap();
+        raw_sql(AssertSqlSafe(format!("DROP FUNCTION {names} CASCADE"))).execute(self).await.unwrap();
         raw_sql(release.postgres).execute(self).await.unwrap();
     }
 }

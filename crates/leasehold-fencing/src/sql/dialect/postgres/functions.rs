@@ -18,15 +18,18 @@ pub(super) async fn state(connection: &mut PgConnection, table: &MarkTable) -> R
     let row = raw_sql(AssertSqlSafe(comparison(table))).fetch_one(connection).await?;
     let check_body: Option<&str> = row.try_get("check_body")?;
     let Some(check_body) = check_body else { return Ok(Routines::Missing) };
-    Ok(match Routines::from_label(check_body, row.try_get("is_complete")?) {
+    let is_complete = row.try_get("is_complete")?;
+    let has_trigger: bool = row.try_get("has_trigger")?;
+    Ok(match Routines::from_label(check_body, is_complete) {
         // Every version names its schema, and stops working if that is renamed.
         Some(Routines::Outdated) if !check_body.contains(" @schema@.fence_") => Routines::Missing,
+        Some(Routines::Current) if is_complete && !has_trigger => Routines::WithoutTrigger,
         // If the function is not ours, the installation fails with an error that says so.
         state => state.unwrap_or(Routines::Missing),
     })
 }
 
-/// Returns a query for the body of `fence_check`, and for whether all functions of this release are installed.
+/// Returns a query for the body of `fence_check`, and for whether this release's functions and trigger are installed.
 ///
 /// Editors and migration tools change white space and comments, so equal lexemes are enough. The query first compares
 /// the exact text, which is much faster.
@@ -35,6 +38,7 @@ fn comparison(table: &MarkTable) -> String {
     let bodies = definitions.filter_map(|rest| rest.split("$body$").next());
     let expected = bodies.map(literal).collect::<Vec<_>>().join(", ");
     let installed = installed_functions(table);
+    let marks = literal(&table.to_string());
     let pattern = literal(LEXEME);
     let lexemes = format!("array_remove(ARRAY(SELECT unnest(regexp_matches(body, {pattern}, 'g'))), NULL)");
     format!(
@@ -42,7 +46,9 @@ fn comparison(table: &MarkTable) -> String {
          SELECT (SELECT body FROM installed WHERE is_check) AS check_body, NOT EXISTS (
              SELECT FROM unnest(ARRAY[{expected}]) AS body
              WHERE body NOT IN (SELECT body FROM installed) AND {lexemes} NOT IN (SELECT {lexemes} FROM installed)
-         ) AS is_complete"
+         ) AS is_complete, EXISTS (
+             SELECT FROM pg_trigger WHERE tgrelid = {marks}::regclass AND tgname = 'fence_refuse_autocommit'
+         ) AS has_trigger"
     )
 }
 
