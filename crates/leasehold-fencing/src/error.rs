@@ -62,6 +62,19 @@ pub enum FenceError<E = Infallible> {
         /// The token whose claim was lost.
         ours: Token,
     },
+    /// The object has changed since this handle last read or wrote it, usually through another handle of the same hold.
+    /// Claim again, and repeat the change on the new content. Only a `FencedObject` returns this.
+    ///
+    /// If the store's reply was lost, the put may have been applied before the other one. So check whether the new
+    /// content already has the change.
+    #[error(
+        "the object has changed since this handle of token {ours} last read or wrote it; claim again, and repeat the \
+         change unless the content already has it"
+    )]
+    Conflict {
+        /// The token of the put, which is still valid.
+        ours: Token,
+    },
     /// The token is for another resource. For example, a lock on `invoices` does not protect `orders`.
     #[error("token {ours} is not valid for {scope:?}")]
     WrongResource {
@@ -167,6 +180,7 @@ impl<E> FenceError<E> {
             Self::Stale { ours, stored } => FenceError::Stale { ours, stored },
             Self::Duplicate { ours, stored } => FenceError::Duplicate { ours, stored },
             Self::NoClaim { ours } => FenceError::NoClaim { ours },
+            Self::Conflict { ours } => FenceError::Conflict { ours },
             Self::WrongResource { ours, scope } => FenceError::WrongResource { ours, scope },
             Self::NoSuchRow { ours } => FenceError::NoSuchRow { ours },
             Self::NameTooLong { length, limit } => FenceError::NameTooLong { length, limit },

@@ -74,6 +74,8 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
+#[cfg(any(feature = "redis", feature = "issue"))]
+mod call_id;
 #[cfg(any(feature = "redis", feature = "object-store"))]
 mod claim_id;
 mod conformance;

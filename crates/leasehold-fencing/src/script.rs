@@ -6,6 +6,7 @@ use fred::bytes::Bytes;
 use fred::error::Error;
 use fred::types::Value;
 
+use crate::call_id::CallId;
 use crate::lua;
 
 /// The longest expiry that a script sets, which is about a century. The server rejects one near [`Duration::MAX`].
@@ -42,25 +43,32 @@ impl Script {
     }
 
     /// Runs the script, and sends its text if the server has not cached it. `send` gets a command and its arguments.
+    ///
+    /// The script gets a [`CallId`] before `arguments`, and must reply with an error or a list that begins with that ID.
+    /// Returns the rest of the list.
     pub(crate) async fn call<F: Future<Output = Result<Value, Error>>>(
         &self,
         keys: &[&[u8]],
         arguments: &[&[u8]],
         send: impl Fn(&'static str, Vec<Bytes>) -> F,
-    ) -> Result<Value, Error> {
+    ) -> Result<Vec<Value>, Error> {
+        let id = CallId::new();
         let with_script = |script: &str| {
             let key_count = keys.len().to_string();
             let all = [script.as_bytes(), key_count.as_bytes()]
                 .into_iter()
-                .chain(keys.iter().chain(arguments).copied());
+                .chain(keys.iter().copied())
+                .chain([id.as_bytes()])
+                .chain(arguments.iter().copied());
             all.map(Bytes::copy_from_slice).collect()
         };
-        match send("EVALSHA", with_script(&self.sha)).await {
+        let reply = match send("EVALSHA", with_script(&self.sha)).await {
             Err(error) if error.details().starts_with("NOSCRIPT") => {
                 send("EVAL", with_script(&self.text)).await
             }
             reply => reply,
-        }
+        };
+        id.strip_from(reply?)
     }
 }
 
@@ -68,9 +76,10 @@ impl Script {
 mod tests {
     use super::*;
 
-    const SCRIPTS: [(&str, &str); 5] = [
+    const SCRIPTS: [(&str, &str); 6] = [
         ("claim", lua::CLAIM),
         ("call", lua::CALL),
+        ("current", include_str!("issue/scripts/current.lua")),
         ("issue", include_str!("issue/scripts/issue.lua")),
         ("raise", include_str!("issue/scripts/raise.lua")),
         ("fenced", include_str!("redis/fenced.lua")),

@@ -10,8 +10,12 @@ use fred::error::{Error, ErrorKind};
 use fred::interfaces::{ClientLike, EventInterface};
 use fred::types::config::Options;
 use fred::types::{ClusterHash, ClusterStateChange, Value};
+use tokio::time::Instant;
 
-use crate::connection::{Connection, Session};
+use crate::connection::{Connection, Session, has_reconnected};
+
+/// fred treats zero as no timeout.
+const MIN_TIMEOUT: Duration = Duration::from_millis(1);
 
 /// fred reloads its slot map after each redirection, so the second attempt normally reaches the owner.
 const MAX_ATTEMPTS: usize = 3;
@@ -50,24 +54,38 @@ impl Sender<'_> {
     ) -> Result<Value, Error> {
         // All attempts use one session, because only its events show whether a command was redirected.
         let (session, remaining) = self.connection.session(key, self.timeout).await?;
-        // fred treats zero as no timeout.
-        let timeout = Some(remaining.max(Duration::from_millis(1)));
-        if !session.client.is_clustered() {
-            let route = Options { timeout, ..Options::default() };
-            return session.send(command, arguments, None, route).await.map_err(explain);
-        }
-        let route = || Options { cluster_hash: Some(ClusterHash::from(key)), timeout, ..Options::default() };
+        let timeout = Some(remaining.max(MIN_TIMEOUT));
+        let is_clustered = session.client.is_clustered();
+        let cluster_hash = || is_clustered.then(|| ClusterHash::from(key));
         for _ in 0..MAX_ATTEMPTS {
-            let was_redirected = watch_owner(&session, key, timeout);
-            let error = match session.send(command, arguments.clone(), session.owner(key), route()).await {
-                Ok(reply) => return Ok(reply),
+            let was_redirected = is_clustered.then(|| watch_owner(&session, key, timeout));
+            let owner = session.owner(key);
+            let route = Options { cluster_hash: cluster_hash(), timeout, ..Options::default() };
+            let sent = Instant::now();
+            let result = session.send(command, arguments.clone(), owner.clone(), route).await;
+            let confirm_reply_order = || {
+                let remaining = remaining.saturating_sub(sent.elapsed()).max(MIN_TIMEOUT);
+                session.confirm_reply_order(owner, remaining)
+            };
+            let error = match result {
+                Ok(Ok(reply)) => return Ok(reply),
+                Ok(Err(reply)) => {
+                    // Another call's NOSCRIPT would run the command twice.
+                    confirm_reply_order().await?;
+                    return Err(explain(reply));
+                }
                 Err(error) => error,
             };
+            let Some(was_redirected) = was_redirected else { return Err(explain(error)) };
             let resend = error.details().starts_with(REDIRECTED)
                 || (error.details().starts_with(REDIRECTED_OR_DROPPED)
                     && (self.repeat == Repeat::Harmless || was_redirected.await));
             if !resend {
                 return Err(explain(error));
+            }
+            if self.repeat == Repeat::Never {
+                // Another call's redirection would run the command twice.
+                confirm_reply_order().await?;
             }
         }
         let message = "the cluster keeps redirecting the key; try again when its slot has been migrated";
@@ -91,12 +109,7 @@ fn watch_owner(session: &Session, key: &[u8], timeout: Option<Duration>) -> impl
         }
         // fred reports no change when it drops a broken connection.
         let connected = session.ping(Some(owner.clone()), timeout).await;
-        while !reconnects.is_empty() {
-            if !reconnects.try_recv().is_ok_and(|server| server != owner) {
-                return false;
-            }
-        }
-        connected
+        connected && !has_reconnected(&mut reconnects, Some(&owner))
     }
 }
 

@@ -16,7 +16,7 @@ pub struct FencedObjectStore {
 
 impl FencedObjectStore {
     pub fn new(store: Arc<dyn ObjectStore>, scope: &str) -> Self {
-        Self { fence: ObjectFence::new(Arc::clone(&store), scope), store }
+        Self { fence: ObjectFence::new(Arc::clone(&store), scope).adopt_unfenced(), store }
     }
 }
 

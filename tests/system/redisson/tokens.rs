@@ -38,7 +38,7 @@ struct JavaHold {
 
 impl Run {
     async fn new(fleet: Fleet) -> Self {
-        let status_only = format!("return (function()\n{FENCED}\nend)()[1]");
+        let status_only = format!("return (function()\n{FENCED}\nend)()[2]");
         let script = fleet.server().admin().await.call(&["SCRIPT", "LOAD", &status_only]).await.text();
         Self { store: Store::on(fleet.server()).await, recorder: Recorder::new("mixed"), script, fleet }
     }
@@ -72,8 +72,9 @@ impl Run {
         let mark = format!("mark:{key}");
         let list = format!("list:{key}");
         let entry = format!("{id} ");
-        let arguments =
-            ["2", &mark, &list, sequence, holder, resource, "claim", "0", "0", "APPEND", &list, &entry];
+        let arguments = [
+            "2", &mark, &list, "call", sequence, holder, resource, "claim", "0", "0", "APPEND", &list, &entry,
+        ];
         self.recorder.record(&hold.op, Event::Write { id: id.clone() });
         let status = java.evalsha(&self.script, &arguments).await;
         assert!(status == "ok" || status == "refused", "{status}");

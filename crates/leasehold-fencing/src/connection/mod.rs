@@ -16,7 +16,7 @@ use fred::types::config::Config;
 
 pub(crate) use self::parse_url::parse_url;
 use self::recovery::Recovery;
-pub(crate) use self::session::Session;
+pub(crate) use self::session::{Session, has_reconnected};
 
 #[derive(Clone)]
 pub(crate) enum Connection {

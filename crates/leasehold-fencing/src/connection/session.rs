@@ -17,10 +17,17 @@ use tokio::sync::broadcast::error::TryRecvError;
 use tokio::time::Instant;
 
 use super::silence::Silence;
+use crate::call_id::{CallId, unconfirmed};
 use crate::frame::frame_to_value;
 
 /// Limits reconnections while the address still leads to a replica.
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Replies with its call ID. Unlike `ECHO` or `PING`, it needs no permission that the other scripts do not need.
+const ECHO_SCRIPT: &str = "return {ARGV[1]}";
+
+/// The server's reply, which may be an error.
+pub(crate) type Reply = Result<Value, Error>;
 
 pub(crate) struct Session {
     pub(crate) client: Client,
@@ -74,7 +81,7 @@ impl Session {
         self.client.is_connected() && !is_stalled
     }
 
-    /// Sends a command once. `server` is the cluster node to which the `route` leads.
+    /// Sends a command once. `server` is the cluster node to which the `route` leads. Fails if there is no reply.
     ///
     /// Sends a custom command, because fred's script methods ignore `max_attempts`. The route must be in the options,
     /// because fred ignores most values of `CustomCommand::cluster_hash`.
@@ -84,20 +91,46 @@ impl Session {
         arguments: Vec<Bytes>,
         server: Option<Server>,
         route: Options,
-    ) -> Result<Value, Error> {
+    ) -> Result<Reply, Error> {
         let client = self.client.with_options(&Options { max_attempts: Some(1), ..route });
         let command = CustomCommand::new_static(command, ClusterHash::FirstKey, false);
         let sent = Instant::now();
         // fred's future is large, and would be part of every caller's.
-        let result = Box::pin(client.custom_raw(command, arguments)).await.and_then(frame_to_value);
-        self.note_result(server, sent, &result);
+        let result = Box::pin(client.custom_raw(command, arguments)).await.map(frame_to_value);
+        let error = result.as_ref().map_or_else(Some, |reply| reply.as_ref().err());
+        self.note_result(server, sent, error);
         result
     }
 
     /// Pings a cluster node, or the only server.
     pub(crate) async fn ping(&self, server: Option<Server>, timeout: Option<Duration>) -> bool {
         let route = Options { cluster_node: server.clone(), timeout, ..Options::default() };
-        self.send("PING", Vec::new(), server, route).await.is_ok()
+        self.send("PING", Vec::new(), server, route).await.is_ok_and(|reply| reply.is_ok())
+    }
+
+    /// Fails unless the earlier replies of `server` have reached their own calls.
+    ///
+    /// Once fred has dropped a reply, all later ones on that connection are shifted. A later reply that reaches its own
+    /// call therefore confirms the earlier ones.
+    pub(crate) async fn confirm_reply_order(
+        &self,
+        server: Option<Server>,
+        timeout: Duration,
+    ) -> Result<(), Error> {
+        if self.owned.is_some() {
+            // fred drops no reply to this crate's commands.
+            return Ok(());
+        }
+        let mut reconnects = self.client.reconnect_rx();
+        let id = CallId::new();
+        let arguments = [ECHO_SCRIPT.as_bytes(), b"0", id.as_bytes()].map(Bytes::copy_from_slice).into();
+        let route = Options { cluster_node: server.clone(), timeout: Some(timeout), ..Options::default() };
+        let reply = self.send("EVAL", arguments, server.clone(), route).await.and_then(|reply| reply);
+        id.strip_from(reply.map_err(|error| unconfirmed(error.details()))?)?;
+        if has_reconnected(&mut reconnects, server.as_ref()) {
+            return Err(unconfirmed("the connection was replaced"));
+        }
+        Ok(())
     }
 
     /// Also completes if fred closes their connections.
@@ -122,17 +155,17 @@ impl Session {
         }
     }
 
-    fn note_result(&self, server: Option<Server>, sent: Instant, result: &Result<Value, Error>) {
+    fn note_result(&self, server: Option<Server>, sent: Instant, error: Option<&Error>) {
         let Some(mut owned) = self.owned() else { return };
         let now = Instant::now();
         let silence = owned.servers.entry(server).or_default();
-        match result.as_ref().map_err(Error::kind) {
-            Err(ErrorKind::Timeout) => silence.note_timeout(sent, now),
+        match error.map(Error::kind) {
+            Some(ErrorKind::Timeout) => silence.note_timeout(sent, now),
             // After a lost connection, fred reconnects by itself.
             _ => silence.note_reply(now),
         }
         // The address of a replica may now lead to the new primary. Redis 6 wraps the word in the script's error.
-        let is_demoted = result.as_ref().is_err_and(|error| error.details().contains("READONLY"));
+        let is_demoted = error.is_some_and(|error| error.details().contains("READONLY"));
         if is_demoted && owned.try_begin_reconnect(now) {
             // The first poll queues the request ahead of later commands. The rest only waits, without a time limit.
             let _ = self.client.force_reconnection().now_or_never();
@@ -160,6 +193,16 @@ impl Drop for Owned {
         // fred's task and its connections would outlive the client.
         self.task.abort();
     }
+}
+
+/// Returns whether `reconnects` may have an event for the cluster node `server`, or for the only server.
+pub(crate) fn has_reconnected(reconnects: &mut Receiver<Server>, server: Option<&Server>) -> bool {
+    while !reconnects.is_empty() {
+        if !reconnects.try_recv().is_ok_and(|other| server.is_some_and(|server| *server != other)) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Adds the remedy for a cluster that announces IP addresses, but whose certificates list its host name. A default

@@ -18,7 +18,7 @@ const TYPE_BASE: &str = "https://docs.rs/leasehold-fencing/latest/leasehold_fenc
 /// |---|---|---|
 /// | <span id="stale-token">`stale-token`</span> | `Stale` | 412 Precondition Failed, with the stored sequence |
 /// | <span id="duplicate-token">`duplicate-token`</span> | `Duplicate` | 412 Precondition Failed, with the stored sequence |
-/// | <span id="claim-lost">`claim-lost`</span> | `NoClaim` | 412 Precondition Failed |
+/// | <span id="claim-lost">`claim-lost`</span> | `NoClaim`, `Conflict` | 412 Precondition Failed |
 /// | <span id="wrong-resource">`wrong-resource`</span> | `WrongResource` | 400 Bad Request |
 /// | <span id="name-too-long">`name-too-long`</span> | `NameTooLong` | 400 Bad Request |
 /// | <span id="no-such-row">`no-such-row`</span> | `NoSuchRow` | 404 Not Found |
@@ -67,6 +67,12 @@ pub fn problem<E>(error: &FenceError<E>) -> Response<String> {
             "claim-lost",
             "claim lost",
             "the store lost the claim; repeat any reads",
+        ),
+        FenceError::Conflict { .. } => (
+            StatusCode::PRECONDITION_FAILED,
+            "claim-lost",
+            "claim lost",
+            "the object has changed; read it again, and repeat the write unless it was applied",
         ),
         FenceError::WrongResource { .. } => {
             (StatusCode::BAD_REQUEST, "wrong-resource", "wrong resource", "the token is for another resource")

@@ -18,14 +18,12 @@ use crate::send::{Repeat, Sender};
 use crate::token::Token;
 use crate::verdict::Mark;
 
+static CURRENT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("scripts/current.lua")));
 static ISSUE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("scripts/issue.lua")));
 static RAISE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("scripts/raise.lua")));
 
 /// Matches the lock client's default, because both use the same counter.
 const KEEP_COUNTERS: Duration = Duration::from_secs(60);
-
-/// The length of the largest `u64` in decimal.
-const MAX_DIGITS: i64 = 20;
 
 /// Issues tokens from a counter in Redis or Valkey, without a lock.
 ///
@@ -99,9 +97,8 @@ impl Issuer {
     /// The client must be connected to a primary or to a cluster. For a cluster, configure it with
     /// `max_redirections = 0`, or a slot migration can stop it permanently.
     ///
-    /// **Give the issuer a client of its own.** fred drops some replies to the application's own commands, such as a list of
-    /// three values that begins with `message`. Each later call then gets the reply of the next one, so a token can get the
-    /// sequence of another resource. The issuer does not detect that.
+    /// fred drops some replies to the application's own commands, such as a list of three values that begins with `message`.
+    /// Calls then time out or fail with [`ErrorKind::Protocol`], until you reconnect the client with `force_reconnection`.
     #[must_use]
     pub fn new(client: Client) -> Self {
         Self::with_connection(Connection::borrowed(client))
@@ -273,15 +270,7 @@ impl Issuer {
     pub async fn current(&self, resource: &str) -> Result<Option<u64>, IssueError> {
         let key = self.key(resource)?;
         let invalid = || IssueError::BrokenCounter(format!("{key} is not a counter"));
-        // GET would copy a large unrelated value. The ACL does not have to allow STRLEN.
-        match self.read("STRLEN", &key).await {
-            Ok(Value::Integer(length)) if length > MAX_DIGITS => return Err(invalid()),
-            Err(error) if !error.details().starts_with("NOPERM") => {
-                return Err(IssueError::from_server(error));
-            }
-            _ => {}
-        }
-        let value = self.read("GET", &key).await.map_err(IssueError::from_server)?;
+        let value = self.run(&CURRENT, &key, &[]).await.map_err(IssueError::from_server)?;
         // If another crate enables fred's `default-nil-types`, nil converts to a string too.
         let Some(text) = value.as_string().filter(|_| !value.is_null()) else { return Ok(None) };
         // Like INCR, reject a sign and leading zeros.
@@ -291,17 +280,10 @@ impl Issuer {
 
     async fn run(&self, script: &Script, key: &str, arguments: &[&[u8]]) -> Result<Value, Error> {
         let key = key.as_bytes();
-        script.call(&[key], arguments, |command, arguments| self.sender().send(command, key, arguments)).await
-    }
-
-    /// Avoids fred's own `get`, which needs a feature that this crate would then enable for all its users.
-    async fn read(&self, command: &'static str, key: &str) -> Result<Value, Error> {
-        self.sender().send(command, key.as_bytes(), vec![key.to_owned().into()]).await
-    }
-
-    fn sender(&self) -> Sender<'_> {
         // Issuing twice only leaves a gap in the sequence.
-        Sender { connection: &self.connection, timeout: self.timeout, repeat: Repeat::Harmless }
+        let sender = Sender { connection: &self.connection, timeout: self.timeout, repeat: Repeat::Harmless };
+        let send = |command, arguments| sender.send(command, key, arguments);
+        Ok(script.call(&[key], arguments, send).await?.pop().unwrap_or(Value::Null))
     }
 
     fn key(&self, resource: &str) -> Result<String, IssueError> {

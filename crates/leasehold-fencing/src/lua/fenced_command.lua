@@ -14,6 +14,19 @@ local REJECTIONS = {
   broken = 'BADMARK the key of the mark holds a value that is not a fencing mark',
 }
 
+-- Lua rounds integers above 2^53, and the first of them rounds to 2^53.
+local function has_inexact_integer(reply)
+  if type(reply) ~= 'table' then
+    return type(reply) == 'number' and math.abs(reply) >= 2 ^ 53
+  end
+  for _, value in ipairs(reply) do
+    if has_inexact_integer(value) then
+      return true
+    end
+  end
+  return false
+end
+
 local too_long = refuse_if_too_long(#ARGV - 1)
 if too_long then
   return too_long
@@ -32,4 +45,9 @@ end
 if not claim.is_new then
   keep_mark(KEYS[1], '0')
 end
-return ARGV[2] and redis.call(unpack(ARGV, 2))
+local reply = ARGV[2] and redis.call(unpack(ARGV, 2))
+if has_inexact_integer(reply) then
+  return redis.error_reply('INEXACT the command has run, but its reply has an integer of 2^53 or more in magnitude, '
+    .. 'which a script cannot return exactly; do not repeat the command, and read the value as a string, as with GET')
+end
+return reply

@@ -17,7 +17,8 @@
 /// | First argument | The [`Token`](crate::Token) as a string |
 /// | Further arguments | The command, with its keys and arguments |
 ///
-/// It returns the command's reply. Otherwise nothing has run, and the error has one of these codes:
+/// It returns the command's reply. If that has an integer of 2^53 or more in magnitude, which Lua would round, it fails
+/// with `INEXACT`, although **the command has run.** After an error with one of these codes, nothing has run:
 ///
 /// | Code | Meaning |
 /// |---|---|

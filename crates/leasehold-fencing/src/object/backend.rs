@@ -31,6 +31,13 @@ pub(super) struct Snapshot {
     pub(super) envelope: Option<Envelope>,
 }
 
+impl Snapshot {
+    /// Returns whether the object has content but no header, so that a header could break its readers.
+    pub(super) fn is_foreign(&self) -> bool {
+        self.envelope.is_none() && !self.body.is_empty()
+    }
+}
+
 impl Backend {
     /// Returns `None` if the object does not exist.
     pub(super) async fn get(&self, path: &Path) -> Result<Option<Snapshot>, Error> {

@@ -16,8 +16,7 @@ use crate::error::FenceError;
 use crate::token::Token;
 use crate::verdict::{Mark, Verdict};
 
-/// The limit on consecutive conflicts. Each means that another put succeeded, so this many indicate a
-/// persistent problem.
+/// The limit on consecutive conflicts. This many indicate a persistent problem.
 const MAX_CONFLICTS: u32 = 64;
 
 /// A claimed object, returned by [`ObjectFence::claim`](crate::ObjectFence::claim). See [`put`](Self::put)
@@ -35,6 +34,8 @@ pub struct FencedObject {
     put_count: u64,
     /// The version that the next put replaces, or `None` if the object does not exist.
     version: Option<UpdateVersion>,
+    /// The ID of the put that wrote `version`, or `None` if that version has no header.
+    put_id: Option<String>,
     /// The number of puts between the claim and `version`, by all handles.
     generation: u64,
     /// The content type, metadata and other attributes, which every put preserves.
@@ -48,8 +49,10 @@ impl FencedObject {
         probes: Arc<Probes>,
         token: &Token,
         path: &Path,
+        adopts: bool,
     ) -> Result<Self, FenceError<Error>> {
         probes.check().map_err(FenceError::Store)?;
+        probes.require_updates(&backend, path).await.map_err(FenceError::Store)?;
         let mut object = Self {
             backend,
             probes,
@@ -59,12 +62,13 @@ impl FencedObject {
             handle_id: random_id(token),
             put_count: 0,
             version: None,
+            put_id: None,
             generation: 0,
             attributes: Attributes::default(),
             content: None,
         };
         let mut announced = false;
-        let claimed = object.raise_mark(&mut announced).await;
+        let claimed = object.raise_mark(adopts, &mut announced).await;
         if announced {
             announcement::delete(&*object.backend.store, path).await;
         }
@@ -84,11 +88,13 @@ impl FencedObject {
         self.content.as_ref()
     }
 
-    /// Replaces the content.
+    /// Replaces the content that this handle has last read or written.
     ///
     /// # Errors
     ///
     /// - [`Stale`](FenceError::Stale) or [`Duplicate`](FenceError::Duplicate) if the token is rejected.
+    /// - [`Conflict`](FenceError::Conflict) if another handle of the same hold has put since then. This handle cannot put
+    ///   any more, so claim again.
     /// - [`NoClaim`](FenceError::NoClaim) if the object was deleted or overwritten without the fence.
     ///   Earlier reads are then invalid. [MinIO](crate::ObjectFence#which-stores-work) recreates a deleted object instead.
     /// - [`Store`](FenceError::Store) if the store fails. The put may have been applied, or may still be.
@@ -164,26 +170,29 @@ impl FencedObject {
                 return Err(FenceError::Store(error));
             };
             let snapshot = self.require_claim(snapshot)?;
-            let applied = snapshot.envelope.as_ref().is_some_and(|stored| stored.put_id == envelope.put_id);
-            let conflicts =
-                is_conflict(&error) || self.is_hidden_conflict(&error, snapshot.version.e_tag.as_ref());
-            if !applied && !conflicts {
-                return Err(FenceError::Store(error));
-            }
-            self.update_from(Some(snapshot));
-            if applied {
+            if snapshot.envelope.as_ref() == Some(&envelope) {
+                self.update_from(Some(snapshot));
                 return Ok(());
             }
-            // A conflicting put under the same claim is allowed. Retry and replace it.
+            if !is_conflict(&error) && !self.is_hidden_conflict(&error, snapshot.version.e_tag.as_ref()) {
+                return Err(FenceError::Store(error));
+            }
+            if !snapshot.envelope.as_ref().is_some_and(|stored| self.has_read_or_written(stored)) {
+                return Err(FenceError::Conflict { ours: self.token.clone() });
+            }
+            self.update_from(Some(snapshot));
             last_refusal = Some(error);
         }
         Err(too_many_conflicts(&self.path, last_refusal))
     }
 
-    async fn raise_mark(&mut self, announced: &mut bool) -> Result<(), FenceError<Error>> {
+    async fn raise_mark(&mut self, adopts: bool, announced: &mut bool) -> Result<(), FenceError<Error>> {
         let mut last_refusal = None;
         for attempt in 1..=MAX_CONFLICTS {
             let snapshot = self.backend.get(&self.path).await.map_err(FenceError::Store)?;
+            if !adopts && snapshot.as_ref().is_some_and(Snapshot::is_foreign) {
+                return Err(foreign_object(&self.path));
+            }
             let stored = snapshot.as_ref().and_then(|snapshot| snapshot.envelope.as_ref());
             let verdict = self.compare(stored.map(|stored| &stored.token))?;
             let stored_claim = stored.map(|stored| stored.claim_id().to_owned());
@@ -262,11 +271,22 @@ impl FencedObject {
         snapshot.filter(|_| is_ours).ok_or_else(|| FenceError::NoClaim { ours: self.token.clone() })
     }
 
+    /// Returns whether a put may replace `stored`, although the store has reported a conflict.
+    fn has_read_or_written(&self, stored: &Envelope) -> bool {
+        if self.put_id.as_ref() == Some(&stored.put_id) {
+            // An edit without the fence can keep the header.
+            return stored.content == self.content;
+        }
+        // An earlier put of this handle can have been applied although it failed or was dropped.
+        stored.handle_id() == self.handle_id
+    }
+
     /// Makes `snapshot` the version that the next put replaces. Call this only after the token was
     /// accepted, or a stale holder could overwrite a newer holder's put.
     fn update_from(&mut self, snapshot: Option<Snapshot>) {
         let Some(Snapshot { version, mut attributes, body, envelope }) = snapshot else {
             self.version = None;
+            self.put_id = None;
             self.attributes = Attributes::new();
             self.content = None;
             return;
@@ -275,6 +295,7 @@ impl FencedObject {
         attributes.remove(&Attribute::ContentEncoding);
         self.version = Some(version);
         self.attributes = attributes;
+        self.put_id = envelope.as_ref().map(|envelope| envelope.put_id.clone());
         self.generation = envelope.as_ref().map_or(0, Envelope::generation);
         self.content = envelope.map_or(Some(body), |envelope| envelope.content);
     }
@@ -291,6 +312,7 @@ impl FencedObject {
         let mode = self.version.clone().map_or(PutMode::Create, PutMode::Update);
         let version = self.backend.put(&self.path, payload, mode, &self.attributes).await?;
         self.version = Some(version.clone());
+        self.put_id = Some(envelope.put_id.clone());
         self.generation = envelope.generation();
         self.content.clone_from(&envelope.content);
         Ok(version)
@@ -311,6 +333,12 @@ impl FencedObject {
         let stored = self.backend.store.head(&self.path).await;
         stored.is_ok_and(|stored| self.is_hidden_conflict(error, stored.e_tag.as_ref()))
     }
+}
+
+fn foreign_object(path: &Path) -> FenceError<Error> {
+    let reason = "it has no fence header, and adding one can break its readers; choose another path, or allow that with \
+                  `ObjectFence::adopt_unfenced`";
+    FenceError::Store(Error::AlreadyExists { path: path.to_string(), source: reason.into() })
 }
 
 /// The message quotes the store, because a store can also refuse every put, as for an immutable object.

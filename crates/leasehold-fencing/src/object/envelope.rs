@@ -32,6 +32,11 @@ impl Envelope {
         self.put_id.split('-').next().unwrap_or_default()
     }
 
+    /// Returns the ID of the handle that wrote the object.
+    pub(super) fn handle_id(&self) -> &str {
+        self.put_id.split('-').nth(1).unwrap_or_default()
+    }
+
     /// Returns the number of puts that were applied since the claim.
     pub(super) fn generation(&self) -> u64 {
         self.put_id.split('-').nth(3).and_then(|generation| generation.parse().ok()).unwrap_or(0)

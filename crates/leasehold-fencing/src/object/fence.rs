@@ -19,8 +19,8 @@ use crate::token::Token;
 ///
 /// The [store](Self#which-stores-work) must support conditional puts by `ETag` or version.
 ///
-/// Other readers must skip the first line or use [`content_of`](crate::content_of). An existing unfenced
-/// object keeps its content when it is first claimed.
+/// Other readers must skip the first line or use [`content_of`](crate::content_of). A claim refuses an
+/// existing object without that line, unless you [adopt](Self::adopt_unfenced) it.
 ///
 /// The mark cannot be in the metadata, because S3's `ETag` is a digest of the body alone (for a single-part put without
 /// KMS). A claim that changed only metadata would keep the `ETag`, and the previous holder's conditional put would
@@ -57,7 +57,7 @@ use crate::token::Token;
 /// | SeaweedFS 4.18, MinIO of January 2025, `object_store`'s `InMemory` | These work, and this crate's tests cover them. On that MinIO, a put recreates a deleted object instead of failing with [`NoClaim`](FenceError::NoClaim). |
 /// | Versity Gateway 1.8, Azurite 3.37 | These worked in separate trials. The tests do not cover them. |
 /// | Garage 2.2 | Refused, because it [ignores conditions](Self#stores-that-ignore-conditions). |
-/// | The local file system | Returns an error, because it has no conditional updates. |
+/// | The local file system | Refused, because it has no conditional updates. |
 /// | SeaweedFS 4.09, and moto 5.2 in server mode | Accepted, but **not safe**, because their conditional puts are not atomic. moto lost a confirmed put in 7 of 3,000 races. |
 /// | Amazon S3, Google Cloud Storage, Azure | Not tested. They offer conditional puts. |
 ///
@@ -66,7 +66,7 @@ use crate::token::Token;
 /// [`FencedStore`](crate::FencedStore): implement that trait with one object for each resource.
 ///
 /// **Reads must not be cached.** Google Cloud Storage can serve a public object from its cache, and so can a proxy. Later
-/// claims then fail. A holder's second claim can also return outdated content, so that the holder overwrites its own update.
+/// claims then fail. A holder's second claim can also return outdated content.
 /// Set `Cache-Control: no-store` through [`attributes`](Self::attributes).
 ///
 /// # Stale holders
@@ -86,9 +86,9 @@ use crate::token::Token;
 ///
 /// | Event | Effect | Remedy |
 /// |---|---|---|
-/// | The object is deleted, overwritten without the fence, or restored from before the claim | A stale holder can claim. The valid holder's put fails with [`NoClaim`](FenceError::NoClaim), except after a deletion on [MinIO](Self#which-stores-work). | Use [`FencedObject::delete`] and [`FencedObject::put`], which keep the mark. |
+/// | The object is deleted, overwritten without the fence, or restored from before the claim | A stale holder can claim, unless the object now has content without a header and is not [adopted](Self::adopt_unfenced). The valid holder's put fails with [`NoClaim`](FenceError::NoClaim), except after a deletion on [MinIO](Self#which-stores-work). | Use [`FencedObject::delete`] and [`FencedObject::put`], which keep the mark. |
 /// | A lifecycle rule expires the object | The same | Expire objects only when they are older than any holder can be paused. |
-/// | The object is copied to a path of another lock, or its lock gets another name or prefix | Claims fail with [`WrongResource`](FenceError::WrongResource). | Copy only the [content](crate::content_of). After a change of name, stop all holders of the old lock and remove the first line. |
+/// | The object is copied to a path of another lock, or its lock gets another name or prefix | Claims fail with [`WrongResource`](FenceError::WrongResource). | Copy only the [content](crate::content_of). After a change of name, stop all holders of the old lock and remove the first line. Then [adopt](Self::adopt_unfenced) the object. |
 /// | The first claim fails or is cancelled | An object without content may remain. | None is needed. The next claim uses it. |
 ///
 /// # Stores that ignore conditions
@@ -107,9 +107,8 @@ use crate::token::Token;
 /// # Cost and permissions
 ///
 /// A claim downloads the whole object and uploads it again, which creates a new version. It keeps the content
-/// type, language and disposition, the cache control and the user metadata. It removes the content encoding,
-/// which does not describe a body with a header line. `object_store` cannot read tags or the storage class,
-/// so set them with [`tags`](Self::tags) and [`attributes`](Self::attributes). Anything else, such as an
+/// type, language and disposition, the cache control and the user metadata. `object_store` cannot read tags or
+/// the storage class, so set them with [`tags`](Self::tags) and [`attributes`](Self::attributes). Anything else, such as an
 /// ACL, is reset as by any put.
 ///
 /// Google Cloud Storage allows one write a second to an object, and a claim is a write. `object_store` retries a
@@ -130,14 +129,15 @@ use crate::token::Token;
 /// whether its put was applied.
 ///
 /// If a newer holder has claimed in the meantime, the put is reported as stale even if it was applied. In that case the
-/// newer holder has seen its content. If another task with the same token has put in the meantime, the put is applied
-/// again, and replaces that task's content.
+/// newer holder has seen its content. If another task with the same token has put in the meantime, the put fails with
+/// [`Conflict`](FenceError::Conflict), again even if it was applied.
 #[doc(alias("S3Fence", "BlobFence"))]
 #[derive(Clone)]
 pub struct ObjectFence {
     backend: Backend,
     probes: Arc<Probes>,
     scope: Scope,
+    adopts: bool,
 }
 
 impl ObjectFence {
@@ -145,7 +145,26 @@ impl ObjectFence {
     #[must_use]
     pub fn new(store: Arc<dyn ObjectStore>, scope: impl Into<Arc<str>>) -> Self {
         let backend = Backend { store, tags: TagSet::default(), attributes: Attributes::new() };
-        Self { backend, probes: Arc::default(), scope: Scope::new(scope) }
+        Self { backend, probes: Arc::default(), scope: Scope::new(scope), adopts: false }
+    }
+
+    /// Lets a claim take over an existing object that has no header line. By default, a claim refuses such an object
+    /// unless it is empty.
+    ///
+    /// The claim keeps the content, and puts the header line before it. **All readers must then skip that line,** as
+    /// [`content_of`](crate::content_of) does. The claim also removes the attribute `Content-Encoding`, which no longer
+    /// describes the body. Compressed content stays compressed.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # let store = std::sync::Arc::new(object_store::memory::InMemory::new());
+    /// let fence = leasehold_fencing::ObjectFence::new(store, "reports").adopt_unfenced();
+    /// ```
+    #[must_use]
+    pub fn adopt_unfenced(mut self) -> Self {
+        self.adopts = true;
+        self
     }
 
     /// Sets the tags that every claim and put writes. By default, they remove the object's tags, because
@@ -203,6 +222,8 @@ impl ObjectFence {
     /// - [`NameTooLong`](FenceError::NameTooLong) if the resource name exceeds 1,024 bytes.
     /// - [`Store`](FenceError::Store) if the store fails, in which case the mark may have been raised.
     ///   The error is [`Error::NotSupported`] if the store [ignores conditions](Self#stores-that-ignore-conditions).
+    /// - `Store` with [`Error::AlreadyExists`] if the object has content but no header line, and the fence does not
+    ///   [adopt](Self::adopt_unfenced) it. The object is unchanged.
     ///
     /// # Cancel safety
     ///
@@ -226,7 +247,7 @@ impl ObjectFence {
         if length > MAX_NAME_BYTES {
             return Err(FenceError::NameTooLong { length, limit: MAX_NAME_BYTES });
         }
-        FencedObject::claim(self.backend.clone(), Arc::clone(&self.probes), token, path).await
+        FencedObject::claim(self.backend.clone(), Arc::clone(&self.probes), token, path, self.adopts).await
     }
 }
 

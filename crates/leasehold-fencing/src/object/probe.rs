@@ -42,6 +42,21 @@ impl Probes {
         self.update.get().is_some()
     }
 
+    /// Fails if the store's client has no conditional updates, like that of the local file system. Without this check,
+    /// a claim would create its object before it found that out.
+    pub(super) async fn require_updates(&self, backend: &Backend, path: &Path) -> Result<(), Error> {
+        if self.has_probed_update() {
+            return Ok(());
+        }
+        let Some(side_path) = announcement::location(path) else { return Ok(()) };
+        // The clients of S3, Google Cloud Storage and Azure refuse an update without a version, and send no request.
+        let mode = PutMode::Update(UpdateVersion { e_tag: None, version: None });
+        match backend.store.put_opts(&side_path, PutPayload::new(), mode.into()).await {
+            Err(error @ Error::NotImplemented { .. }) => Err(error),
+            _ => Ok(()),
+        }
+    }
+
     /// Checks that the store rejects an update of another version.
     pub(super) async fn update(
         &self,

@@ -7,8 +7,8 @@
 /// The command runs inside a Lua script, which limits it to 7,998 words, or 7,950 on Redis 6. Its name, each key and each
 /// argument count as one word. A longer command fails with `BADARGS`, and changes nothing.
 ///
-/// Integer replies are exact only up to 2^53. Read larger values, such as a nanosecond counter changed with `INCR`, as
-/// strings with `GET`.
+/// A script cannot return an integer of 2^53 or more in magnitude exactly. If the reply has one, also within a list, the
+/// call fails with `INEXACT`, although **the command has run.** Read such a value as a string, as with `GET`.
 ///
 /// # Examples
 ///

@@ -27,6 +27,9 @@ static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fen
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Lua rounds integers above this one, and the next of them rounds to it.
+const FIRST_INEXACT: u64 = 1 << 53;
+
 /// A fence for data in Redis or Valkey. It checks the token and runs the command in one atomic script.
 ///
 /// You choose the key of the mark, which must be in the same cluster slot as the data. If the lock, its
@@ -139,9 +142,10 @@ impl RedisFence {
     /// The client must be connected to a primary, because a replica's marks can be out of date. In a cluster, it needs
     /// `max_redirections = 0`. Otherwise, a slot migration can mix up its replies and stop it permanently.
     ///
-    /// **Give the fence a client of its own.** fred drops some replies to the application's own commands, such as a list of
-    /// three values that begins with `message`. Each later call then gets the reply of the next one, so a read can return
-    /// another key's value, and a rejected write can seem to succeed. The fence does not detect that.
+    /// fred drops some replies to the application's own commands, such as a list of three values that begins with `message`,
+    /// and then gives each call the reply of the next one. The fence detects that: its calls time out or fail with
+    /// [`ErrorKind::Protocol`], and their commands may have run. Reconnect the client with `force_reconnection`, and repeat
+    /// only idempotent commands. To check an error reply, the fence needs one more round trip.
     #[must_use]
     pub fn new(client: Client, scope: impl Into<Arc<str>>) -> Self {
         Self::with_route(Route::Fred(Connection::borrowed(client)), scope)
@@ -333,7 +337,8 @@ impl RedisClaim {
     ///
     /// - [`Stale`](FenceError::Stale) or [`Duplicate`](FenceError::Duplicate) if the token is rejected.
     /// - [`NoClaim`](FenceError::NoClaim) if the server has lost the mark. Earlier reads are then invalid.
-    /// - [`Store`](FenceError::Store) if the server or the command fails.
+    /// - [`Store`](FenceError::Store) if the server or the command fails, or if the reply has an
+    ///   [inexact integer](FencedCommand).
     ///
     /// # Cancel safety
     ///
@@ -387,13 +392,16 @@ impl RedisClaim {
     /// refused sequence holder
     /// forgotten | other | broken
     /// ```
-    fn parse_reply(&self, reply: Value) -> Result<(Value, Arc<str>), FenceError<Error>> {
-        let mut fields = reply.into_array().into_iter();
+    fn parse_reply(&self, reply: Vec<Value>) -> Result<(Value, Arc<str>), FenceError<Error>> {
+        let mut fields = reply.into_iter();
         let tag = fields.next().and_then(Value::into_string).unwrap_or_default();
         match tag.as_str() {
             "ok" => {
                 let reply = fields.next().unwrap_or(Value::Null);
                 let id = fields.next().and_then(Value::into_string).ok_or_else(invalid_mark)?;
+                if has_inexact_integer(&reply) {
+                    return Err(inexact_integer());
+                }
                 Ok((reply, id.into()))
             }
             "refused" => {
@@ -425,6 +433,20 @@ fn log_command_on_mark(mark: &[u8]) {
 
 #[cfg(not(feature = "tracing"))]
 fn log_command_on_mark(_: &[u8]) {}
+
+fn has_inexact_integer(reply: &Value) -> bool {
+    match reply {
+        Value::Integer(number) => number.unsigned_abs() >= FIRST_INEXACT,
+        Value::Array(values) => values.iter().any(has_inexact_integer),
+        _ => false,
+    }
+}
+
+fn inexact_integer() -> FenceError<Error> {
+    let message = "INEXACT the command has run, but its reply has an integer of 2^53 or more in magnitude, which a script \
+                   cannot return exactly; do not repeat the command, and read the value as a string, as with GET";
+    FenceError::Store(Error::new(ErrorKind::Parse, message))
+}
 
 fn invalid_mark() -> FenceError<Error> {
     FenceError::Store(Error::new(ErrorKind::Parse, "the mark's key holds a value that is not a fencing mark"))

@@ -2,15 +2,16 @@
 --
 -- KEYS[1]   the mark
 -- KEYS[2..] the command's keys, declared for cluster routing and ACL checks
--- ARGV[1]   the token's sequence
--- ARGV[2]   the token's holder, in hexadecimal
--- ARGV[3]   the token's resource, percent-encoded
--- ARGV[4]   'claim' to raise the mark, or 'hold' to require that it belongs to this claim
--- ARGV[5]   the mark's TTL in milliseconds, or '0' for no expiry
--- ARGV[6]   the claim ID
--- ARGV[7..] the command and its arguments, if any
+-- ARGV[1]   the call ID
+-- ARGV[2]   the token's sequence
+-- ARGV[3]   the token's holder, in hexadecimal
+-- ARGV[4]   the token's resource, percent-encoded
+-- ARGV[5]   'claim' to raise the mark, or 'hold' to require that it belongs to this claim
+-- ARGV[6]   the mark's TTL in milliseconds, or '0' for no expiry
+-- ARGV[7]   the claim ID
+-- ARGV[8..] the command and its arguments, if any
 --
--- Replies:
+-- Replies, of which each list begins with the call ID:
 --   {'ok', reply, claim ID}
 --   {'refused', sequence, holder}  the token is stale or a duplicate
 --   {'forgotten'}                  the claim was lost
@@ -22,9 +23,9 @@
 --@include mark
 --@include command_size
 
-local COMMAND_START = 7
-local mark_key, may_claim, ttl = KEYS[1], ARGV[4] ~= 'hold', ARGV[5]
-local token = {sequence = ARGV[1], holder = ARGV[2], resource = ARGV[3], claim_id = ARGV[6]}
+local COMMAND_START = 8
+local mark_key, may_claim, ttl = KEYS[1], ARGV[5] ~= 'hold', ARGV[6]
+local token = {sequence = ARGV[2], holder = ARGV[3], resource = ARGV[4], claim_id = ARGV[7]}
 
 local function call_command()
   return ARGV[COMMAND_START] ~= nil and redis.call(unpack(ARGV, COMMAND_START))
@@ -80,7 +81,7 @@ if too_long then
 end
 local claim, rejection = check_token(mark_key, token, may_claim, ttl)
 if rejection then
-  return rejection
+  return {ARGV[1], unpack(rejection)}
 end
 local succeeded, result
 if claim.is_new then
@@ -94,4 +95,4 @@ end
 if not succeeded then
   error(result, 0)
 end
-return {'ok', result, claim.id}
+return {ARGV[1], 'ok', result, claim.id}

@@ -8,6 +8,7 @@
 mod cluster;
 mod command_size;
 mod http;
+mod inexact;
 mod issue;
 mod minio;
 mod object;
@@ -16,6 +17,7 @@ mod recovery;
 mod redis;
 mod redis_rs;
 mod s3;
+mod shared_client;
 mod sql;
 mod support;
 mod url;

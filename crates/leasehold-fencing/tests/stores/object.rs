@@ -32,6 +32,8 @@ struct Faults {
     lose_put: AtomicBool,
     /// This put and all later ones fail with a conflict, as for an immutable object.
     refuse_all: AtomicBool,
+    /// Every conditional update fails as in `LocalFileSystem`.
+    lacks_updates: AtomicBool,
     puts: AtomicU32,
 }
 
@@ -67,6 +69,18 @@ impl Unreliable {
 #[async_trait::async_trait]
 impl ObjectStore for Unreliable {
     async fn put_opts(&self, path: &Path, payload: PutPayload, options: PutOptions) -> Result<PutResult> {
+        if let PutMode::Update(version) = &options.mode {
+            if self.faults.lacks_updates.load(Ordering::SeqCst) {
+                return Err(Error::NotImplemented {
+                    operation: "update".into(),
+                    implementer: self.to_string(),
+                });
+            }
+            // The client of S3 sends no request in this case.
+            if version.e_tag.is_none() {
+                return Err(Error::Generic { store: "Unreliable", source: "ETag required".into() });
+            }
+        }
         tokio::task::yield_now().await;
         let _guard = self.serial.lock().await;
         self.faults.puts.fetch_add(1, Ordering::SeqCst);
@@ -189,8 +203,74 @@ async fn own_put_with_a_lost_reply_is_not_a_conflict() {
 }
 
 #[tokio::test]
+async fn put_replaces_only_what_its_handle_has_read_or_written() {
+    let (store, fence) = store();
+    let path = Path::from("today");
+    let ours = token("reports", 7, 1);
+    let mut one = fence.claim(&ours, &path).await.unwrap();
+    let mut other = fence.claim(&ours, &path).await.unwrap();
+    one.put("a").await.unwrap();
+    for result in [other.put("b").await, other.put("b").await, other.delete().await] {
+        let error = result.unwrap_err();
+        assert!(matches!(error, FenceError::Conflict { .. }), "{error:?}");
+        assert!(error.to_string().contains("claim again"), "{error}");
+    }
+    let mut other = fence.claim(&ours, &path).await.unwrap();
+    assert_eq!(other.content().unwrap(), "a");
+    other.put("ab").await.unwrap();
+
+    let edited = [&body_of(&store, &path).await[..], b"c"].concat();
+    store.put(&path, edited.into()).await.unwrap();
+    assert!(matches!(other.put("abd").await, Err(FenceError::Conflict { .. })));
+}
+
+#[tokio::test]
+async fn put_replaces_a_dropped_put_of_its_own_handle() {
+    let (store, fence) = store();
+    let path = Path::from("today");
+    let mut object = fence.claim(&token("reports", 7, 1), &path).await.unwrap();
+    store.faults.lose_reply.store(true, Ordering::SeqCst);
+    let mut put = Box::pin(object.put("dropped"));
+    while store.faults.lose_reply.load(Ordering::SeqCst) {
+        assert!((&mut put).now_or_never().is_none());
+    }
+    drop(put);
+    assert_eq!(content_of(&body_of(&store, &path).await).unwrap(), "dropped");
+    object.put("next").await.unwrap();
+    assert_eq!(content_of(&body_of(&store, &path).await).unwrap(), "next");
+}
+
+#[tokio::test]
+async fn claim_refuses_an_object_without_a_header_unless_it_is_empty() {
+    let store = Arc::new(InMemory::new());
+    let fence = ObjectFence::new(store.clone(), "reports");
+    let path = Path::from("today");
+    let ours = token("reports", 7, 1);
+    let gzip = Attributes::from_iter([(Attribute::ContentEncoding, "gzip")]);
+    let written = store.put_opts(&path, vec![0x1f, 0x8b].into(), gzip.clone().into()).await.unwrap();
+    let error = fence.claim(&ours, &path).await.unwrap_err();
+    assert!(matches!(error, FenceError::Store(Error::AlreadyExists { .. })), "{error:?}");
+    assert!(error.to_string().contains("adopt_unfenced"), "{error}");
+    let stored = store.get(&path).await.unwrap();
+    assert_eq!((stored.meta.e_tag, stored.attributes), (written.e_tag, gzip));
+
+    store.put(&path, PutPayload::new()).await.unwrap();
+    assert_eq!(fence.claim(&ours, &path).await.unwrap().content().unwrap(), "");
+}
+
+#[tokio::test]
+async fn claim_leaves_nothing_in_a_store_without_conditional_updates() {
+    let (store, fence) = store();
+    store.faults.lacks_updates.store(true, Ordering::SeqCst);
+    let error = fence.claim(&token("reports", 7, 1), &Path::from("today")).await.unwrap_err();
+    assert!(matches!(error, FenceError::Store(Error::NotImplemented { .. })), "{error:?}");
+    assert_eq!(store.inner.list_with_delimiter(None).await.unwrap().objects, []);
+}
+
+#[tokio::test]
 async fn keeps_unfenced_content_and_detects_unfenced_writes() {
     let (store, fence) = store();
+    let fence = fence.adopt_unfenced();
     let path = Path::from("today");
     store.put(&path, "plain".into()).await.unwrap();
     let mut object = fence.claim(&token("reports", 7, 1), &path).await.unwrap();
@@ -214,17 +294,16 @@ async fn reports_a_lost_claim_to_every_task() {
     one.put("10").await.unwrap();
     let mut other = fence.claim(&ours, &path).await.unwrap();
     other.put("11").await.unwrap();
-    one.put("12").await.expect("both tasks share the claim");
-    store.put(&path, "5".into()).await.unwrap();
+    store.delete(&path).await.unwrap();
     assert!(matches!(one.put("13").await, Err(FenceError::NoClaim { .. })));
-    assert_eq!(fence.claim(&ours, &path).await.unwrap().content().unwrap().as_ref(), b"5");
+    assert_eq!(fence.claim(&ours, &path).await.unwrap().content(), None);
     assert!(matches!(other.put("14").await, Err(FenceError::NoClaim { .. })));
 }
 
 #[tokio::test]
 async fn preserves_attributes() {
     let store = Arc::new(InMemory::new());
-    let fence = ObjectFence::new(store.clone(), "reports");
+    let fence = ObjectFence::new(store.clone(), "reports").adopt_unfenced();
     let path = Path::from("today");
     let json = Attributes::from_iter([(Attribute::ContentType, "application/json")]);
     let options = PutOptions { attributes: json.clone(), ..PutOptions::default() };
@@ -246,7 +325,7 @@ async fn metadata_of_the_fence_replaces_a_stored_key_in_any_case() {
         let attributes = metadata([(stored_key, "old"), ("team", "sales")]);
         store.put_opts(&path, "{}".into(), attributes.into()).await.unwrap();
         let owner = Attributes::from_iter([(Attribute::Metadata("Owner".into()), "new")]);
-        let fence = ObjectFence::new(store.clone(), "reports").attributes(owner);
+        let fence = ObjectFence::new(store.clone(), "reports").adopt_unfenced().attributes(owner);
         let expected = metadata([("Owner", "new"), ("team", "sales")]);
 
         let mut object = fence.claim(&token("reports", 7, 1), &path).await.unwrap();
@@ -292,6 +371,11 @@ async fn announced_claim_stops_a_busy_holder() {
                     refusals = 0;
                     let outcome = (&mut claim).now_or_never();
                     assert!(outcome.is_none(), "the claim gave up: {outcome:?}");
+                }
+                Err(FenceError::Conflict { .. }) => {
+                    handles[turn] = fence.claim(&old, &path).await.unwrap();
+                    // The same handle tries again.
+                    turn = 1 - turn;
                 }
                 Err(error) => {
                     assert_eq!(error.stored(), Some(new.mark()));
@@ -394,5 +478,5 @@ async fn copy_belongs_to_the_original_lock_until_its_header_is_removed() {
     let refused = fence.claim(&ours, &copy).await.unwrap_err();
     assert!(matches!(&refused, FenceError::WrongResource { scope, .. } if &**scope == "reports/draft"));
     store.put(&copy, content_of(&body).unwrap().into()).await.unwrap();
-    assert_eq!(fence.claim(&ours, &copy).await.unwrap().content().unwrap(), "text");
+    assert_eq!(fence.adopt_unfenced().claim(&ours, &copy).await.unwrap().content().unwrap(), "text");
 }

@@ -21,7 +21,7 @@ const LARGE: usize = 1000;
 
 /// Claims the object through a new fence, which probes the store.
 async fn claim(store: &Arc<dyn ObjectStore>, sequence: u8) -> Result<FencedObject, FenceError<Error>> {
-    let fence = ObjectFence::new(Arc::clone(store), "reports");
+    let fence = ObjectFence::new(Arc::clone(store), "reports").adopt_unfenced();
     fence.claim(&token("reports", sequence.into(), sequence), &KEY.into()).await
 }
 
@@ -110,6 +110,31 @@ async fn repeated_put_is_rejected_after_a_newer_claim() {
 }
 
 #[tokio::test]
+async fn repeated_put_does_not_replace_the_put_of_another_handle() {
+    for fault in RESETS {
+        let bucket = Arc::default();
+        let reset = Arc::new(Notify::new());
+        let notify = Arc::clone(&reset);
+        let attempts = AtomicUsize::new(0);
+        let store = s3_mock::start(&bucket, move |_, put| {
+            let is_first_attempt = put.body.ends_with(b"value") && attempts.fetch_add(1, SeqCst) == 0;
+            is_first_attempt.then(|| notify.notify_one()).and(Some(fault))
+        });
+        let store = store.await;
+        let mut one = claim(&store, 7).await.unwrap();
+        let mut put = Box::pin(one.put("value"));
+        tokio::select! {
+            biased;
+            () = reset.notified() => {}
+            result = &mut put => panic!("the put ended before its reset: {result:?}"),
+        }
+        claim(&store, 7).await.unwrap().put("other").await.unwrap();
+        assert!(matches!(put.await, Err(FenceError::Conflict { .. })));
+        assert_eq!(stored_content(&bucket).unwrap(), "other");
+    }
+}
+
+#[tokio::test]
 async fn put_fails_after_its_second_reset() {
     let bucket = bucket_with_large_object(IfMatch::Enforced);
     let store = s3_mock::start(&bucket, |_, put| put.body.ends_with(b"value").then_some(RESETS[0])).await;
@@ -184,15 +209,15 @@ async fn claim_names_the_object_of_the_probe_if_it_is_denied() {
 }
 
 #[tokio::test]
-async fn conflict_is_retried_if_the_store_hangs_up_on_it() {
+async fn conflict_is_recognized_if_the_store_hangs_up_on_it() {
     let bucket = bucket_with_large_object(IfMatch::Enforced);
     let store = s3_mock::start(&bucket, hang_up_on_a_large_conflict).await;
     let mut one = claim(&store, 7).await.unwrap();
     let mut other = claim(&store, 7).await.unwrap();
     one.put(large(1)).await.unwrap();
     let earlier_version = bucket.lock().unwrap().objects[KEY].clone();
-    other.put(large(2)).await.expect("both tasks share the claim");
-    assert_eq!(stored_content(&bucket).unwrap(), large(2));
+    assert!(matches!(other.put(large(2)).await, Err(FenceError::Conflict { .. })));
+    one.put(large(2)).await.unwrap();
 
     // The object changes between the next claim's read and its put.
     let change = Mutex::new(Some(earlier_version));

@@ -99,7 +99,7 @@ async fn refusal_leaves_an_existing_object_readable(endpoint: &'static str) {
     let store = ignoring(endpoint, "If-Match").await;
     let path = new_path();
     store.put(&path, "plain".into()).await.unwrap();
-    let fence = ObjectFence::new(Arc::clone(&store), "reports");
+    let fence = ObjectFence::new(Arc::clone(&store), "reports").adopt_unfenced();
     assert_refused(fence.claim(&holder(7), &path).await, "If-Match");
     assert_eq!(body(&*store, &path).await, "plain");
 }
@@ -213,7 +213,7 @@ async fn keeps_attributes_and_sets_tags_and_storage_class(endpoint: &'static str
     let mut tags = TagSet::default();
     tags.push("team", "sales");
     let class = Attributes::from_iter([(Attribute::StorageClass, "STANDARD_IA")]);
-    let fence = ObjectFence::new(Arc::clone(&store), "reports").tags(tags).attributes(class);
+    let fence = ObjectFence::new(Arc::clone(&store), "reports").adopt_unfenced().tags(tags).attributes(class);
 
     let check = async || {
         assert_eq!(store.get(&path).await.unwrap().attributes, attributes);
@@ -271,7 +271,13 @@ async fn busy_stale_holder_does_not_starve_a_claim(endpoint: &'static str) {
         let done = AtomicBool::new(false);
         let writers = join_all(handles.iter_mut().map(async |object| {
             while !done.load(SeqCst) {
-                if object.put("stale").await.is_err() {
+                let result = match object.put("stale").await {
+                    Err(FenceError::Conflict { .. }) => {
+                        fence().claim(&holder(7), &path).await.map(|claimed| *object = claimed)
+                    }
+                    result => result,
+                };
+                if result.is_err() {
                     break;
                 }
             }
