@@ -41,7 +41,16 @@ impl FencedStore for FencedObjectStore {
     }
 
     async fn write(&self, claim: &Self::Claim, value: &[u8]) -> Result<(), FenceError<Error>> {
-        claim.lock().await.put(value.to_vec()).await
+        let mut object = claim.lock().await;
+        loop {
+            match object.put(value.to_vec()).await {
+                // As in the other stores, a write replaces those of other claims with the same token.
+                Err(FenceError::Conflict { ours }) => {
+                    *object = self.fence.claim(&ours, &path(ours.resource())).await?
+                }
+                result => return result,
+            }
+        }
     }
 }
 
