@@ -30,9 +30,10 @@ pub enum ErrorKind {
     Foreign,
     /// The server is out of memory. Nothing was written.
     ///
-    /// A client also refuses acquisitions with this error if a `volatile-*` policy evicts keys while fewer than 1,000 have
-    /// an expiry, because those keys include the held locks. That lasts for 30 s, and then while so few keys have an
-    /// expiry and over 95% of `maxmemory` is used. The client needs `INFO` to notice such evictions.
+    /// A client also refuses acquisitions with this error if a `volatile-*` policy has little else to evict than locks. It
+    /// concludes that from `INFO` if the server evicts keys while fewer than 1,000 have an expiry, and either at least half
+    /// of the keys have none or one of its holds has vanished. The refusal lasts for 30 s. It continues while over 95% of
+    /// `maxmemory` is used, fewer than 1,000 keys have an expiry, and at least half have none.
     ServerFull,
     /// The queue has reached [`max_waiters`](crate::Lock::max_waiters). Nothing was written. A wait with a time limit
     /// reports this as [`Busy`](Self::Busy).

@@ -335,7 +335,11 @@ impl Backend for RedisNode {
         let args = || state.encoder.release(&request, state.links.run_id());
         let decode = |value| reply::release(value, keys);
         let reply = self.call_checked(link, &SCRIPTS.of(keys.kind()).release, timeout, args, decode).await?;
-        if let ReleaseReply::NotHeld { queued: false, already_released: false, .. } = reply.body {
+        // A release with a tombstone follows a request that may never have arrived.
+        if let ReleaseReply::NotHeld { queued: false, already_released: false, .. } = reply.body
+            && request.tombstone.is_none()
+            && matches!(request.target, Target::Own(_))
+        {
             state.eviction.note_vanished_hold();
         }
         if batchable && matches!(reply.body, ReleaseReply::Released { .. }) {

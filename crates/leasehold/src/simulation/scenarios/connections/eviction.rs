@@ -117,3 +117,22 @@ fn vanished_hold_prompts_a_reading() {
         });
     }
 }
+
+#[test]
+fn small_cache_is_refused_only_for_30_seconds_after_a_hold_has_vanished() {
+    Fixture::run(Standalone, async |f| {
+        let client = connect(&f).await;
+        let guard = hold(&client.lock("a").unwrap()).await;
+        let info = "used_memory:99\r\nmaxmemory:100\r\nmaxmemory_policy:volatile-lru\r\nevicted_keys:50\r\n\
+                    # Keyspace\r\ndb0:keys=530,expires=523,avg_ttl=0\r\n";
+        f.server(0, |server| server.set_memory_info(info));
+        sleep(READING).await;
+        assert!(!is_refused(&client).await);
+        f.admin(0..1, &["DEL", "a"]);
+        guard.lost().await;
+        sleep(MOMENT * 2).await;
+        assert!(is_refused(&client).await);
+        sleep(REFUSAL + READING).await;
+        assert!(!is_refused(&client).await);
+    });
+}

@@ -32,9 +32,12 @@ pub(super) async fn run(node: &NodeState) {
 /// Takes readings until the server has another policy, or refuses or hides the figures.
 async fn monitor(node: &NodeState) {
     let mut history = History::default();
+    let mut has_hold_vanished = false;
     loop {
         match read(node).await {
-            Ok(Some(reading)) if history.shows_danger(&reading) => refuse(node, &reading.policy),
+            Ok(Some(reading)) if history.shows_danger(&reading, has_hold_vanished) => {
+                refuse(node, &reading.policy)
+            }
             Ok(Some(_)) => allow(node),
             Err(error) if error.may_recover() => {
                 debug!(server = node.address(), %error, "cannot check for evictions");
@@ -42,7 +45,8 @@ async fn monitor(node: &NodeState) {
             Ok(None) | Err(_) => return,
         }
         sleep(MIN_INTERVAL).await;
-        let _ = timeout(INTERVAL.saturating_sub(MIN_INTERVAL), node.eviction.hold_vanished.notified()).await;
+        let vanished = node.eviction.hold_vanished.notified();
+        has_hold_vanished = timeout(INTERVAL.saturating_sub(MIN_INTERVAL), vanished).await.is_ok();
     }
 }
 

@@ -62,6 +62,7 @@ pub(super) struct Reading {
     evicted_keys: u64,
     /// The keys with an expiry in all databases.
     expiring_keys: u64,
+    keys: u64,
     is_nearly_full: bool,
 }
 
@@ -71,9 +72,10 @@ impl Reading {
         let number = |name| info_field(info, name)?.parse::<u64>().ok();
         // A line such as `db0:keys=5,expires=2,avg_ttl=0` follows for each database that has keys.
         let (_, databases) = info.split_once("# Keyspace")?;
-        let expiring = databases
-            .split([',', '\r', '\n'])
-            .filter_map(|field| field.strip_prefix("expires=")?.parse().ok());
+        let total = |name| {
+            let fields = databases.split([':', ',', '\r', '\n']);
+            fields.filter_map(|field| field.strip_prefix(name)?.parse().ok()).fold(0, u64::saturating_add)
+        };
         // A hosted service may hide its memory limit.
         let limit = number("maxmemory:").filter(|limit| *limit > 0);
         let memory = number("used_memory:").zip(limit);
@@ -81,7 +83,8 @@ impl Reading {
             process: info_field(info, "run_id:").map(str::to_owned),
             policy: volatile_policy(info)?.to_owned(),
             evicted_keys: number("evicted_keys:")?,
-            expiring_keys: expiring.fold(0, u64::saturating_add),
+            expiring_keys: total("expires="),
+            keys: total("keys="),
             is_nearly_full: memory.is_some_and(|(used, limit)| used > limit / 100 * NEARLY_FULL),
         })
     }
@@ -92,25 +95,34 @@ impl Reading {
 pub(super) struct History {
     process: Option<String>,
     evicted_keys: Option<u64>,
-    /// When the server last evicted one of few keys, unless the danger has passed since.
+    /// When the server last evicted one of few keys.
     evicted_at: Option<Instant>,
+    /// When the readings last showed that evictions hit locks, unless the danger has passed since.
+    endangered_at: Option<Instant>,
 }
 
 impl History {
     /// Adds a reading, and returns `true` if acquisitions must be refused.
-    pub(super) fn shows_danger(&mut self, reading: &Reading) -> bool {
+    pub(super) fn shows_danger(&mut self, reading: &Reading, has_hold_vanished: bool) -> bool {
         if self.process != reading.process {
             *self = Self { process: reading.process.clone(), ..Self::default() };
         }
         let previous = self.evicted_keys.replace(reading.evicted_keys);
-        let has_evicted = previous.is_some_and(|previous| reading.evicted_keys > previous);
         let has_few_keys = reading.expiring_keys < FEW_KEYS;
-        if has_evicted && has_few_keys {
+        let has_evicted = has_few_keys && previous.is_some_and(|previous| reading.evicted_keys > previous);
+        if has_evicted {
             self.evicted_at = Some(Instant::now());
         }
+        // In a small cache, most keys expire. So they do beside a few huge keys that do not, and only a loss tells these apart.
+        let is_mostly_persistent = reading.expiring_keys <= reading.keys / 2;
+        let has_evicted_hold =
+            has_hold_vanished && self.evicted_at.is_some_and(|at| at.elapsed() < MIN_REFUSAL);
+        if (has_evicted && is_mostly_persistent) || has_evicted_hold {
+            self.endangered_at = Some(Instant::now());
+        }
         // An ordinary cache stays nearly full, so that alone must not prolong the refusal.
-        let is_still_at_risk = reading.is_nearly_full && has_few_keys;
-        self.evicted_at = self.evicted_at.filter(|at| at.elapsed() < MIN_REFUSAL || is_still_at_risk);
-        self.evicted_at.is_some()
+        let is_still_at_risk = reading.is_nearly_full && has_few_keys && is_mostly_persistent;
+        self.endangered_at = self.endangered_at.filter(|at| at.elapsed() < MIN_REFUSAL || is_still_at_risk);
+        self.endangered_at.is_some()
     }
 }
