@@ -45,8 +45,14 @@ fn program() {
             }
         }),
         "dropped-work" => runtime.block_on(async {
-            let work = hold("a").await.run(|_| pending::<()>());
-            assert!(tokio::time::timeout(ms(10), work).await.is_err());
+            // This hold outlives the runtime, and its key expires by itself.
+            let other = client.lock("other").unwrap().renewed(Duration::from_secs(3)).unwrap();
+            std::mem::forget(acquire_free(&other).await);
+            for name in ["a", "b", "c", "d"] {
+                let mut work = Box::pin(hold(name).await.run(|_| pending::<()>()));
+                assert!(tokio::time::timeout(ms(1), &mut work).await.is_err());
+                tokio::spawn(work);
+            }
         }),
         "later-runtime" => {
             drop(runtime);
@@ -114,7 +120,7 @@ async fn guards_in_spawned_tasks_are_released() {
 }
 
 #[tokio::test]
-async fn the_delayed_release_of_dropped_work_is_sent() {
+async fn the_delayed_releases_of_dropped_work_are_sent() {
     assert_exit_releases("dropped-work").await;
 }
 

@@ -89,6 +89,21 @@ async fn dropped_call_keeps_a_permit_or_a_share_for_a_second() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn delay_recurs_on_a_quiet_lock_but_not_on_a_hot_one() {
+    for (finished_calls, delays) in [(1, 10), (9, 1)] {
+        let lock = Store::new().client().lock("a").unwrap();
+        let started = Instant::now();
+        for _ in 0..10 {
+            assert!(timeout(ms(1), lock.run(|_| pending::<()>())).await.is_err());
+            for _ in 0..finished_calls {
+                lock.run(|_| sleep(ms(1))).await.unwrap().into_output().unwrap();
+            }
+        }
+        assert_eq!(started.elapsed().as_secs(), delays);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn closing_does_not_shorten_the_delay_after_a_dropped_call() {
     let (client, rival) = client_and_rival();
     assert!(timeout(SECOND, client.lock("a").unwrap().run(|_| pending::<()>())).await.is_err());

@@ -27,6 +27,15 @@ thread_local! {
     static SHUTTING_DOWN: Cell<Option<(Id, Duration)>> = const { Cell::new(None) };
 }
 
+/// Returns how long the shutdown of the current runtime has waited for releases, or zero if it is not shutting down.
+pub(super) fn time_waited() -> Duration {
+    Handle::try_current().map_or(Duration::ZERO, |runtime| time_waited_by(runtime.id()))
+}
+
+fn time_waited_by(runtime: Id) -> Duration {
+    SHUTTING_DOWN.get().filter(|(id, _)| *id == runtime).map_or(Duration::ZERO, |(_, waited)| waited)
+}
+
 /// Keeps track of the runtimes that have a `Hook` for one client.
 pub(super) struct ShutdownHooks {
     /// The state of the client's owners, from which a hook learns whether any holds remain.
@@ -90,19 +99,19 @@ impl Drop for Hook {
         // A guard that this runtime drops later must be able to install a new hook.
         hooks.runtimes.lock().remove(&self.runtime);
         // All hooks of one runtime share the time limit, so the time that earlier ones have waited is subtracted.
-        let waited = match SHUTTING_DOWN.get() {
-            Some((runtime, waited)) if runtime == self.runtime => waited,
-            _ => Duration::ZERO,
-        };
+        let waited = time_waited_by(self.runtime);
         // A runtime drops its tasks one by one. Each guard in them installs a new hook, which waits a round trip for
         // that guard's release, so many guards could use up the time. While holds remain, the hooks therefore use only
-        // half of it. The other half lets the last guard's hook wait for all remaining releases at once. Only that hook
-        // waits for delayed releases, so that all their delays overlap.
+        // half of it. The other half lets the last guard's hook wait for all remaining releases at once.
         let has_holds = !hooks.table.lock().holders.is_empty();
-        let (limit, delayed) =
-            if has_holds { (SHUTDOWN_WAIT / 2, Delayed::Ignore) } else { (SHUTDOWN_WAIT, Delayed::Await) };
+        let limit = match (has_holds, hooks.releases.has_delayed()) {
+            (false, _) => SHUTDOWN_WAIT,
+            // The delay alone takes half of the time.
+            (true, true) => SHUTDOWN_WAIT * 3 / 4,
+            (true, false) => SHUTDOWN_WAIT / 2,
+        };
         let started = Instant::now();
-        hooks.releases.block_until_attempted(limit.saturating_sub(waited), delayed);
+        hooks.releases.block_until_attempted(limit.saturating_sub(waited), Delayed::Await);
         SHUTTING_DOWN.set(Some((self.runtime, waited + started.elapsed())));
     }
 }

@@ -46,8 +46,11 @@ impl Lock {
     /// has started.** The client counts such calls in the metric `leasehold_abandoned_work_total`, and logs a warning at most
     /// once a minute.
     ///
-    /// To keep an overloaded lock working, the client releases it at once if, in the last 30 to 60 s, three waits for it were
-    /// dropped. Among the calls that had to wait for the lock, it also delays only one release in that time.
+    /// To keep a hot lock working, the client limits these delays. It releases the lock at once if, in the last 30 to 60 s:
+    ///
+    /// - Three waits for the lock were dropped.
+    /// - It has started eight calls for the lock within a second, after an earlier call was dropped.
+    /// - This call had to wait for the lock, and the client has already delayed the release of such a call.
     ///
     /// If the call has re-entered a hold, that hold continues. Other work shares its token, which is therefore cancelled only
     /// when the hold ends, before the release is sent. To stop the threads of a nested call sooner, give them the token's

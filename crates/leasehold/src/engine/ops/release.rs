@@ -9,6 +9,7 @@ use crate::backend::api::{BackendError, ReleaseReply, Reply};
 use crate::base::{Class, HoldState, Keys, Kind, LostReason, Moment, Outcome, OwnerId, metrics, panic};
 use crate::engine::context::Context;
 use crate::engine::events::{loss, waitlist, work};
+use crate::engine::shutdown;
 use crate::engine::state::{
     HoldEnding, IfAbandoned, Record, ReleaseJob, ReleaseKind, Unserved, UnservedCall, Weight,
 };
@@ -81,8 +82,10 @@ pub(crate) fn release_in_background(context: &Context, record: &Record) {
     let Some(mut guard) = ReleaseGuard::begin(context, record) else { return };
     let was_cancelled = abandoned == Some(IfAbandoned::ReleaseAndWarn);
     if was_cancelled {
-        guard.not_before =
-            context.release_delays.lock().release_time(&record.keys, record.has_waited, context.now());
+        let now = context.now();
+        let delay = context.release_delays.lock().delay(&record.keys, record.has_waited, now);
+        // A runtime that shuts down polls no work, so the delays of all its tasks count from the start of the shutdown.
+        guard.not_before = delay.map(|delay| now + delay.saturating_sub(shutdown::time_waited()));
     }
     // This passes the release to the cleanup task.
     drop(guard);

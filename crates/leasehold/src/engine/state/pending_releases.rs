@@ -81,6 +81,10 @@ impl PendingReleases {
         PendingRelease { all: Arc::clone(self), name: None, id }
     }
 
+    pub(crate) fn has_delayed(&self) -> bool {
+        !self.state.lock().delayed.is_empty()
+    }
+
     fn push(self: &Arc<Self>, keys: &Keys, departure: Option<Kind>) -> PendingRelease {
         let mut state = self.state.lock();
         let id = state.next_id;

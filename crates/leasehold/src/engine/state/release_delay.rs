@@ -2,7 +2,7 @@
 //!
 //! Under overload, calls with a timeout get a lock just before they are dropped. A delay for each would turn that overload
 //! into an outage, and a limit per client would not prevent that for many clients. Each of them sees its own waits dropped,
-//! though, and then stops delaying that lock.
+//! though, and then stops delaying that lock. A lock that a client calls often, or that has a queue, is also delayed rarely.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,6 +17,9 @@ const PERIOD: Duration = Duration::from_secs(30);
 
 /// A lock is overloaded once this many of its waits were dropped.
 const DROPPED_WAITS: u32 = 3;
+
+/// A lock is hot once the client starts this many calls for it within one [`DELAY`].
+const HOT_CALLS: u32 = 8;
 
 /// The most locks that are remembered in one period. A further lock is delayed only if its hold has not waited.
 const MAX_LOCKS: usize = 4_096;
@@ -33,6 +36,10 @@ struct Events {
     dropped_waits: u32,
     /// The client has delayed the release of a hold that had waited for the lock.
     has_delayed_queue: bool,
+    is_hot: bool,
+    /// The calls in the span of one [`DELAY`] that ends at `span_end`.
+    calls: u32,
+    span_end: Moment,
 }
 
 impl ReleaseDelays {
@@ -42,22 +49,39 @@ impl ReleaseDelays {
         }
     }
 
-    /// Returns when to release a hold whose work was dropped, or `None` to release it at once.
-    pub(crate) fn release_time(&mut self, keys: &Keys, has_waited: bool, now: Moment) -> Option<Moment> {
+    /// Counts a call if its lock already has an event, so that other calls allocate nothing.
+    pub(crate) fn note_call(&mut self, keys: &Keys, now: Moment) {
+        let name = keys.name();
+        let is_followed =
+            self.current.contains_key(name) || self.previous.get(name).is_some_and(|events| events.is_hot);
+        if is_followed && let Some(events) = self.events(keys, now) {
+            if now >= events.span_end {
+                (events.calls, events.span_end) = (0, now + DELAY);
+            }
+            events.calls = events.calls.saturating_add(1);
+            events.is_hot |= events.calls >= HOT_CALLS;
+        }
+    }
+
+    /// Returns how long to delay the release of a hold whose work was dropped, or `None` to release it at once.
+    pub(crate) fn delay(&mut self, keys: &Keys, has_waited: bool, now: Moment) -> Option<Duration> {
         self.advance(now);
         let [current, previous] = [&self.current, &self.previous]
             .map(|period| period.get(keys.name()).copied().unwrap_or_default());
-        if current.dropped_waits.saturating_add(previous.dropped_waits) >= DROPPED_WAITS {
+        let is_overloaded = current.dropped_waits.saturating_add(previous.dropped_waits) >= DROPPED_WAITS;
+        if is_overloaded || current.is_hot || previous.is_hot {
             return None;
         }
+        // From now on, the lock's calls are counted.
+        let events = self.events(keys, now);
         // A lock with a queue loses a second of throughput with each delay, even if no wait is dropped.
         if has_waited {
             if current.has_delayed_queue || previous.has_delayed_queue {
                 return None;
             }
-            self.events(keys, now)?.has_delayed_queue = true;
+            events?.has_delayed_queue = true;
         }
-        Some(now + DELAY)
+        Some(DELAY)
     }
 
     /// Returns a lock's events in the current period, or `None` if there is no room for them.

@@ -81,7 +81,7 @@ struct Unsent<'a> {
     backlog: VecDeque<ActiveJob<'a>>,
     /// The jobs that wait for a retry or for their server.
     failing: VecDeque<ActiveJob<'a>>,
-    /// The releases that must not be sent yet. All have the same delay, so the first is due first.
+    /// The releases that must not be sent yet. They were queued in about the order in which they are due.
     delayed: VecDeque<ActiveJob<'a>>,
 }
 

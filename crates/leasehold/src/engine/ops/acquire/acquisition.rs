@@ -110,6 +110,7 @@ impl<'a> Acquisition<'a> {
             context.backend.note_renewed_lease(spec.lease);
         }
         let started = context.now();
+        context.release_delays.lock().note_call(&spec.keys, started);
         let mut acquisition = Self {
             context,
             spec,
