@@ -318,8 +318,9 @@ fn parse_slot(text: &str) -> Result<String, &'static str> {
 
 fn parse_period(text: &str) -> Result<Slot, String> {
     if duration::has_months_or_years(text) {
-        let message = "months and years have no fixed length, so the job would skip some; use --cron @monthly or \
-                       --cron @yearly";
+        // Like a period, the replacement ignores the host's zone, and allows a start at any time.
+        let message = "months and years have no fixed length, so the job would skip some; use `--cron @monthly --tz UTC \
+                       --polling`, or the same with @yearly";
         return Err(message.to_owned());
     }
     // The library's message quotes the value.

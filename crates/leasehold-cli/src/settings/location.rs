@@ -24,9 +24,17 @@ impl<'a> Location<'a> {
     }
 
     fn agrees_with(&self, other: &Self) -> bool {
-        self.hosts == other.hosts
+        self.canonical_hosts() == other.canonical_hosts()
             && self.sentinel_service == other.sentinel_service
             && self.database == other.database
+    }
+
+    /// Returns the hosts, with `localhost` written as its address.
+    fn canonical_hosts(&self) -> BTreeSet<String> {
+        let canonical = |host: &String| {
+            host.strip_prefix("localhost:").map_or_else(|| host.clone(), |port| format!("127.0.0.1:{port}"))
+        };
+        self.hosts.iter().map(canonical).collect()
     }
 }
 

@@ -114,6 +114,19 @@ async fn every_month_runs_and_a_period_of_months_is_refused() {
 }
 
 #[tokio::test]
+async fn the_replacement_for_a_period_of_months_runs_once_and_quietly_in_any_zone() {
+    let Some(calendar) = Calendar::start().await else { return };
+    let refused = calendar.run(&["--once-per", "1month"], "echo ran").await;
+    let options = refused.err.split('`').nth(1).unwrap();
+    let line: Vec<_> =
+        ["-q", "run", "a"].into_iter().chain(options.split(' ')).chain(["echo", "ran"]).collect();
+    for (zone, expected) in [("Europe/Berlin", "ran\n"), ("UTC", ""), ("Europe/Berlin", "")] {
+        let output = execute(leasehold(&calendar.server, &line).env("TZ", zone)).await;
+        assert_eq!((output.code, &*output.out, &*output.err), (Some(0), expected, ""), "{zone}");
+    }
+}
+
+#[tokio::test]
 async fn a_host_that_is_ahead_runs_the_coming_midnight() {
     let Some(calendar) = Calendar::start().await else { return };
     let midnight = ["--cron", "@daily"];

@@ -67,6 +67,8 @@ async fn only_other_hosts_another_service_or_another_database_are_a_conflict() {
         (sentinels, "redis-sentinel://b,a?sentinelServiceName=main&sentinelPassword=s3cret", None),
         ("/run/a.sock", "redis+unix:///run/a.sock", None),
         ("redis://user:s3cret@a:port", "a", None),
+        ("redis://127.0.0.1", "redis://localhost:6379/0", None),
+        ("redis://127.0.0.1:7000", "localhost", Some("(127.0.0.1:7000)")),
         ("redis://a:7000", "a", Some("(a:7000)")),
         ("/run/a.sock", "/run/b.sock", Some("(/run/a.sock)")),
         ("redis-cluster://a/1", "redis-cluster://a", Some("database 1")),
