@@ -24,7 +24,7 @@ pub(super) enum Cause {
     Orphaned,
     /// The job's main process has exited, and the user has asked to end the others, with `--linger` or Ctrl-C.
     LeftoverProcesses,
-    /// The job's main process has exited, and the others have reached `--max-hold` or their default limit.
+    /// The job's main process has exited, and the others have reached `--max-hold`, `--shutdown-grace` or their default limit.
     LeftoversTimedOut,
 }
 

@@ -358,6 +358,9 @@ impl Supervisor<'_> {
         self.asked_to_stop |= asks_to_stop;
         match received.number {
             number if received.origin == Origin::ShutdownGrace => {
+                if self.lingering {
+                    self.record_cause(Cause::LeftoversTimedOut);
+                }
                 self.watchdog.send(&Request::Signal(number)).await;
             }
             libc::SIGTSTP if received.is_from_terminal() && lacks_job_control() => resume_group(),

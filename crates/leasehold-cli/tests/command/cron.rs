@@ -113,6 +113,16 @@ async fn the_job_receives_term_after_the_shutdown_grace() {
 }
 
 #[tokio::test]
+async fn leftovers_that_the_shutdown_ends_fail_the_job() {
+    let server = Server::start().await;
+    let mut cron = every_second(&server, &["--shutdown-grace=300ms"], "sleep 600 &").spawn().unwrap();
+    read_until(&mut cron.stderr, "for its remaining processes").await;
+    assert!(stop(cron).await.err.contains("their work may be incomplete"));
+    let job = execute(&mut leasehold(&server, &["jobs", "report", "--json"])).await.json_lines().remove(0);
+    assert!(job["last_failure"]["error"].as_str().unwrap().contains("processes were terminated"), "{job}");
+}
+
+#[tokio::test]
 async fn a_missing_program_is_fatal_only_at_the_start() {
     let server = Server::start().await;
     let dir = temp_dir("cron-program");
