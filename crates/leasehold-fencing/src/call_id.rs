@@ -9,6 +9,9 @@ use std::hash::{BuildHasher, RandomState};
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
 
+/// The codes with which a server refuses a script because of its own state or the user's rights.
+const GENERAL_REFUSALS: [&str; 6] = ["BUSY", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "NOAUTH", "NOPERM"];
+
 /// Consists of hexadecimal digits, so that fred cannot take a reply that begins with it for a message.
 pub(crate) struct CallId(String);
 
@@ -37,12 +40,28 @@ impl CallId {
     }
 }
 
-/// The error for a call whose error reply could not be checked.
-pub(crate) fn unconfirmed(reason: &str) -> Error {
+/// Returns the error for a call whose error reply could not be checked, because the check failed with `cause`.
+///
+/// It keeps the kind and the first word of `cause`, by which callers decide whether to try again.
+pub(crate) fn unconfirmed(cause: &Error) -> Error {
     let message = format!(
-        "the fred client returned an error that may be the reply of another call, and the check failed ({reason}); the \
-         command may or may not have run; if the server is healthy, reconnect that client, and use `connect` instead of \
-         `new` to get a connection that is not shared"
+        "{}; the command may or may not have run, because the fred client may have returned the reply of another call; if \
+         the server is healthy, reconnect that client, and use `connect` instead of `new` to get a connection that is not \
+         shared",
+        cause.details().trim_end_matches('.')
     );
-    Error::new(ErrorKind::Protocol, message)
+    Error::new(cause.kind().clone(), message)
+}
+
+/// Like [`unconfirmed`], for a check that got an error reply.
+pub(crate) fn refused(reply: &Error) -> Error {
+    let code = reply.details().split(' ').next().unwrap_or_default();
+    if GENERAL_REFUSALS.contains(&code) {
+        return unconfirmed(reply);
+    }
+    // Callers must not act on the code of another call. NOSCRIPT would run the command twice.
+    unconfirmed(&Error::new(
+        ErrorKind::Protocol,
+        format!("the check of an error failed ({})", reply.details()),
+    ))
 }

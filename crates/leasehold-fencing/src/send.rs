@@ -63,15 +63,15 @@ impl Sender<'_> {
             let route = Options { cluster_hash: cluster_hash(), timeout, ..Options::default() };
             let sent = Instant::now();
             let result = session.send(command, arguments.clone(), owner.clone(), route).await;
-            let confirm_reply_order = || {
+            let confirm_reply_order = |key| {
                 let remaining = remaining.saturating_sub(sent.elapsed()).max(MIN_TIMEOUT);
-                session.confirm_reply_order(owner, remaining)
+                session.confirm_reply_order(key, owner, remaining)
             };
             let error = match result {
                 Ok(Ok(reply)) => return Ok(reply),
                 Ok(Err(reply)) => {
                     // Another call's NOSCRIPT would run the command twice.
-                    confirm_reply_order().await?;
+                    confirm_reply_order((*reply.kind() != ErrorKind::Cluster).then_some(key)).await?;
                     return Err(explain(reply));
                 }
                 Err(error) => error,
@@ -85,7 +85,7 @@ impl Sender<'_> {
             }
             if self.repeat == Repeat::Never {
                 // Another call's redirection would run the command twice.
-                confirm_reply_order().await?;
+                confirm_reply_order(None).await?;
             }
         }
         let message = "the cluster keeps redirecting the key; try again when its slot has been migrated";

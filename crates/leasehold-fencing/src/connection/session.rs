@@ -17,7 +17,7 @@ use tokio::sync::broadcast::error::TryRecvError;
 use tokio::time::Instant;
 
 use super::silence::Silence;
-use crate::call_id::{CallId, unconfirmed};
+use crate::call_id::{CallId, refused, unconfirmed};
 use crate::frame::frame_to_value;
 
 /// Limits reconnections while the address still leads to a replica.
@@ -112,8 +112,11 @@ impl Session {
     ///
     /// Once fred has dropped a reply, all later ones on that connection are shifted. A later reply that reaches its own
     /// call therefore confirms the earlier ones.
+    ///
+    /// Proxies refuse a script without a `key`. Omit it only after a cluster's error, which the key would cause again.
     pub(crate) async fn confirm_reply_order(
         &self,
+        key: Option<&[u8]>,
         server: Option<Server>,
         timeout: Duration,
     ) -> Result<(), Error> {
@@ -123,12 +126,17 @@ impl Session {
         }
         let mut reconnects = self.client.reconnect_rx();
         let id = CallId::new();
-        let arguments = [ECHO_SCRIPT.as_bytes(), b"0", id.as_bytes()].map(Bytes::copy_from_slice).into();
+        let arguments: &[&[u8]] = match key {
+            Some(key) => &[ECHO_SCRIPT.as_bytes(), b"1", key, id.as_bytes()],
+            None => &[ECHO_SCRIPT.as_bytes(), b"0", id.as_bytes()],
+        };
+        let arguments = arguments.iter().copied().map(Bytes::copy_from_slice).collect();
         let route = Options { cluster_node: server.clone(), timeout: Some(timeout), ..Options::default() };
-        let reply = self.send("EVAL", arguments, server.clone(), route).await.and_then(|reply| reply);
-        id.strip_from(reply.map_err(|error| unconfirmed(error.details()))?)?;
+        let reply = self.send("EVAL", arguments, server.clone(), route).await;
+        let reply = reply.map_err(|error| unconfirmed(&error))?;
+        id.strip_from(reply.map_err(|error| refused(&error))?)?;
         if has_reconnected(&mut reconnects, server.as_ref()) {
-            return Err(unconfirmed("the connection was replaced"));
+            return Err(unconfirmed(&Error::new(ErrorKind::IO, "the connection was replaced")));
         }
         Ok(())
     }

@@ -1,17 +1,18 @@
-//! Tests a fence and an issuer on the application's fred client, after that client has dropped a reply.
+//! Tests a fence and an issuer on the application's fred client, which can drop a reply.
 
 use std::fmt::{Debug, Display};
 use std::time::Duration;
 
 use fred::clients::Client;
+use fred::error::ErrorKind;
 use fred::interfaces::ClientLike;
 use fred::types::{ClusterHash, CustomCommand, Value};
 use futures_util::FutureExt as _;
 use futures_util::future::join;
-use leasehold_fencing::{FencedCommand, Issuer, RedisClaim, RedisFence};
-use leasehold_testdb::redis::{TIMEOUT, client};
+use leasehold_fencing::{FenceError, FencedCommand, IssueError, Issuer, RedisClaim, RedisFence};
+use leasehold_testdb::redis::{TIMEOUT, client, client_at};
 use leasehold_testdb::tokens::token;
-use leasehold_testkit::Server;
+use leasehold_testkit::{Fault, Proxy, Server};
 
 /// Queues a command of the application, without waiting for its reply.
 fn send(client: &Client, words: &[&'static str]) {
@@ -91,4 +92,55 @@ async fn an_issuer_does_not_accept_the_reply_of_another_call() {
         assert_detected(with_reply_of(&client, next, issuer.raise("job", 7)).await);
         assert_detected(with_reply_of(&client, next, issuer.current("job")).await);
     }
+}
+
+#[tokio::test]
+async fn a_refusal_of_every_script_keeps_its_kind_and_code() {
+    let server = Server::dedicated().await;
+    let proxy = Proxy::to(&server);
+    let client = client_at(&proxy.url()).await;
+    let fence = RedisFence::new(client.clone(), "stock").timeout(TIMEOUT);
+    let issuer = Issuer::new(client).timeout(TIMEOUT);
+    for (code, kind) in [
+        ("LOADING", ErrorKind::Unknown),
+        ("BUSY", ErrorKind::Unknown),
+        ("NOPERM", ErrorKind::Unknown),
+        ("NOAUTH", ErrorKind::Auth),
+    ] {
+        proxy.on_request(move |request| {
+            request.script.map(|_| Fault::Answered(format!("-{code} refused\r\n")))
+        });
+        let errors = match (fence.claim(&token("stock", 7, 1), "mark").await, issuer.current("job").await) {
+            (Err(FenceError::Store(fenced)), Err(IssueError::Server(issued))) => [fenced, issued],
+            other => panic!("{other:?}"),
+        };
+        for error in errors {
+            assert_eq!(*error.kind(), kind, "{error}");
+            assert!(error.details().starts_with(code), "{error}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_lost_connection_during_the_check_of_an_error_is_reported_as_such() {
+    let server = Server::dedicated().await;
+    let proxy = Proxy::to(&server);
+    let issuer = Issuer::new(client_at(&proxy.url()).await).timeout(TIMEOUT);
+    // The first script gets NOSCRIPT.
+    proxy.on_request(|request| (request.script == Some(1)).then_some(Fault::Lost));
+    let Err(IssueError::Server(error)) = issuer.current("job").await else { panic!("the call must fail") };
+    assert_ne!(*error.kind(), ErrorKind::Protocol, "{error}");
+}
+
+/// `ElastiCache` Serverless and Envoy need the key to choose a shard.
+#[tokio::test]
+async fn scripts_are_loaded_through_a_proxy_that_requires_a_key() {
+    let server = Server::dedicated().await;
+    let proxy = Proxy::to(&server);
+    proxy.on_request(|request| {
+        let has_no_key = request.script.is_some() && request.args[2] == b"0";
+        has_no_key.then(|| Fault::Answered("-ERR a script needs a key\r\n".to_owned()))
+    });
+    let issuer = Issuer::new(client_at(&proxy.url()).await).timeout(TIMEOUT);
+    assert_eq!(issuer.current(&format!("{}job", server.prefix())).await.unwrap(), None);
 }
