@@ -102,7 +102,7 @@ struct Inner {
     pattern: Pattern,
     zone: Zone,
     fingerprint: String,
-    /// Nobody has named the zone, so it is the host's.
+    /// The user has named no zone, so it is the host's.
     has_host_zone: bool,
 }
 

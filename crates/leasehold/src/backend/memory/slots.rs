@@ -316,7 +316,9 @@ impl Job<'_> {
         {
             return;
         }
-        let (key, now, finished) = (self.key(&slot.id), self.now, success.holder.observed_at);
+        let key = self.key(&slot.id);
+        let now = self.now;
+        let finished = success.holder.observed_at;
         let end = slot.success_lifetime().end(now);
         let Jobs { successes, attempts, last_successes, .. } = self.records;
         attempts.remove(&key);

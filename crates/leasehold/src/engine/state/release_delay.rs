@@ -56,7 +56,8 @@ impl ReleaseDelays {
             self.current.contains_key(name) || self.previous.get(name).is_some_and(|events| events.is_hot);
         if is_followed && let Some(events) = self.events(keys, now) {
             if now >= events.span_end {
-                (events.calls, events.span_end) = (0, now + DELAY);
+                events.calls = 0;
+                events.span_end = now + DELAY;
             }
             events.calls = events.calls.saturating_add(1);
             events.is_hot |= events.calls >= HOT_CALLS;

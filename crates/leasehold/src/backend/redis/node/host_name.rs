@@ -4,7 +4,7 @@
 //! looks the name up at intervals. If the address of a connection is gone from the answer, it opens a *trial* connection:
 //!
 //! - If that reaches the same server process, the connection stays.
-//! - If it reaches another one that accepts writes, the connection's owner is told to replace it.
+//! - If it reaches another one that accepts writes, the connection's owner replaces it.
 //! - Otherwise, the connection stays until a later trial succeeds.
 //!
 //! Each connection is checked separately, because a replacement can reach the old server again through a stale cache.
