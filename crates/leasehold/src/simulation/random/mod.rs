@@ -98,7 +98,7 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
     sleep((faults_ended + RECOVERY_TIME).saturating_sub(world.now())).await;
     for member in &fleet.members {
         fence_recovery::check_recovered(&fleet, member).await;
-        check_recovered(member).await;
+        check_recovered(plan.layout, member).await;
     }
     // This also drains the queue that `check_progress` uses. A failover can bring back waiters that had left it, and
     // each of those can block a busy lock for one claim time.
@@ -138,7 +138,12 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
     }
 }
 
-async fn check_recovered(Member { client, process, .. }: &Member) {
+async fn check_recovered(layout: Layout, Member { client, process, link, .. }: &Member) {
+    if layout == Layout::Cluster && !link.distance.is_zero() {
+        // The workload may have left a shard unused, and a distant one takes longer to connect to than `health` waits.
+        client.health().await;
+        sleep(Duration::from_secs(1)).await;
+    }
     let health = client.health().await;
     assert!(health.is_ready() && health.holds() == 0, "{} has not recovered: {health}", process.name);
     let attempt = client.lock(&process.name).unwrap().no_wait().acquire().await;
