@@ -13,6 +13,15 @@ use tokio::task::JoinSet;
 use crate::support::TIMEOUT;
 
 #[tokio::test]
+async fn latch_with_the_longest_life_closes_and_opens() {
+    let server = Server::start().await;
+    let latch = client(&server).await.latch("a").unwrap().opens_after(Duration::MAX).unwrap();
+    latch.try_close(2).await.unwrap().unwrap();
+    assert_eq!(latch.count().await.unwrap(), 2);
+    assert_eq!(latch.count_down_by(2).await.unwrap(), 0);
+}
+
+#[tokio::test]
 async fn latch_closes_counts_down_and_reopens() {
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;

@@ -39,6 +39,9 @@ async fn invalid_names_are_rejected_before_any_command() {
     for (name, rule) in [("", "empty"), (&long, "at most 4096"), (&long_with_prefix, "at most 4096")] {
         assert_rejected(&client.lock(name).unwrap_err(), rule);
     }
+    let error = client.inspect(&"é".repeat(100_000)).await.unwrap_err();
+    assert_rejected(&error, "at most 4096");
+    assert!(format!("{error} {error:?}").len() < 1_000, "the error has only the start of the name");
     assert_eq!(sent_since(&mut admin, &before).await, [], "no command was sent");
     // The longest allowed name and some unusual ones are accepted.
     let longest = "x".repeat(4096 - server.prefix().len());
@@ -127,6 +130,7 @@ async fn invalid_client_options_are_rejected_before_connecting() {
         (with(|b| b.retry(ms(1), Duration::from_secs(61), ms(0))), "at most 60s"),
         (with(|b| b.retry(ms(1), ms(1), Duration::MAX)), "at most 60s"),
         (with(|b| b.label(&"x".repeat(33))), "at most 32"),
+        (with(|b| b.prefix(&"x".repeat(4096))), "no room for a name"),
         (with(|b| b.label("a\tb")), "control character"),
         (with(|b| b.keep_counters(Duration::ZERO)), "keep_counters must be"),
         (with(|b| b.keep_counters(Duration::MAX)), "keep_counters must be"),

@@ -2,7 +2,7 @@
 //!
 //! Keys are inspected as soon as they are found, so memory grows with the number of locks and not with the keyspace.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use futures_util::{StreamExt as _, stream};
@@ -42,6 +42,8 @@ pub(crate) struct Poller<'a> {
     failures: BTreeMap<String, Failure>,
     /// The locks found so far.
     known: BTreeMap<Key, Box<(FoundKey, Row)>>,
+    /// The keys that were known when the current scan began, and that it has not found yet.
+    unseen: BTreeSet<Key>,
     /// The key after which the next poll continues.
     last_refreshed: Key,
     denied: Option<Failure>,
@@ -58,6 +60,7 @@ impl<'a> Poller<'a> {
             has_scanned: false,
             failures: BTreeMap::new(),
             known: BTreeMap::new(),
+            unseen: BTreeSet::new(),
             last_refreshed: Key::new(),
             denied: None,
         }
@@ -109,12 +112,16 @@ impl<'a> Poller<'a> {
         };
         let mut scan = self.scan.take().unwrap_or_else(|| {
             self.failures.clear();
+            self.unseen = self.known.keys().cloned().collect();
             client.scan(self.pattern.as_deref())
         });
         let is_exact = scan.exact_name().is_some();
         let mut batch = self.find_new(&mut scan).await?;
         if self.has_scanned {
             self.add_known(&mut batch);
+        }
+        if scan.is_complete() {
+            self.add_unseen(&mut batch);
         }
         self.has_scanned |= scan.is_complete();
         self.inspect(batch, is_exact).await;
@@ -151,8 +158,11 @@ impl<'a> Poller<'a> {
             for found in scan.step().await? {
                 match found {
                     Ok(found) => match self.known.get_mut(found.key()) {
-                        // The key may have moved to another primary.
-                        Some(entry) => entry.0 = found,
+                        Some(entry) => {
+                            self.unseen.remove(found.key());
+                            // The key may have moved to another primary.
+                            entry.0 = found;
+                        }
                         None => drop(batch.insert(found.key().to_vec(), found)),
                     },
                     Err(error) => {
@@ -175,6 +185,18 @@ impl<'a> Poller<'a> {
         for (key, entry) in reachable.take(INSPECTS_PER_POLL) {
             self.last_refreshed.clone_from(key);
             batch.insert(key.clone(), entry.0.clone());
+        }
+    }
+
+    /// Adds the known keys that a complete scan has not found, except those of a primary that has failed. They are
+    /// probably gone, and the rotation alone would remove them more slowly than a scan can add new ones.
+    fn add_unseen(&mut self, batch: &mut Batch) {
+        for key in std::mem::take(&mut self.unseen) {
+            if let Some(entry) = self.known.get(&key)
+                && !self.failures.contains_key(entry.0.server())
+            {
+                batch.insert(key, entry.0.clone());
+            }
         }
     }
 

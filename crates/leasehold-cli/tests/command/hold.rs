@@ -22,6 +22,25 @@ async fn assert_fails(server: &Server, arguments: &[&str], code: i32) -> String 
 }
 
 #[tokio::test]
+async fn hand_off_string_may_begin_with_a_hyphen() {
+    let server = Server::dedicated().await;
+    // Without a prefix, the string begins with the name. Only the administrator may use such a key.
+    let run = async |arguments: &[&str]| {
+        let mut command = crate::inspect::leasehold_as_admin(&server, arguments);
+        let output = execute(command.env_remove("LEASEHOLD_PREFIX")).await;
+        assert_eq!(output.code, Some(0), "{arguments:?}: {output:?}");
+        output.out.trim_end().to_owned()
+    };
+    for name in ["-h", "--job"] {
+        let hold = run(&["acquire", "--ttl", "5m", "--", name]).await;
+        assert!(hold.starts_with(name), "{hold}");
+        let hold = run(&["renew", &hold, "--ttl", "5m"]).await;
+        let hold = run(&["renew", "--ttl", "5m", &hold]).await;
+        run(&["release", &hold]).await;
+    }
+}
+
+#[tokio::test]
 async fn hold_is_handed_off_between_commands() {
     let server = Server::dedicated().await;
     let client = client(&server).await;

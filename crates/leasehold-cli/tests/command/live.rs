@@ -77,6 +77,30 @@ async fn watch_of_one_name_reports_changes_without_waiting_for_the_next_poll() {
     assert_eq!([watch.next().await, watch.next().await], ["acquired job", "expired job"]);
 }
 
+#[tokio::test]
+async fn watch_forgets_all_ended_locks_after_one_scan() {
+    const LOCKS: usize = 2_500;
+    let server = inspectable().start().await;
+    let mut admin = server.admin().await;
+    let prefix = server.prefix();
+    let for_each_lock = |call: &str| format!("for n = 1, {LOCKS} do redis.call({call}) end");
+    admin.call(&["EVAL", &for_each_lock("'SET', ARGV[1] .. n, 'x'"), "0", prefix]).await;
+    let mut watch = Watch::start(&server.url(), prefix);
+    for _ in 0..LOCKS {
+        assert!(watch.next().await.starts_with("held"));
+    }
+    admin.call(&["EVAL", &for_each_lock("'DEL', ARGV[1] .. n"), "0", prefix]).await;
+    let mut released = 0;
+    // The scan that finds the second marker has begun after the deletion.
+    for marker in ["first", "second"] {
+        admin.call(&["SET", &format!("{prefix}{marker}"), "x"]).await;
+        while watch.next().await.starts_with("released") {
+            released += 1;
+        }
+    }
+    assert_eq!(released, LOCKS);
+}
+
 /// A running `top` command. `script` gives it a terminal.
 struct Top {
     child: Child,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use leasehold_fencing::layout::{self, ESCAPE, Layout, Suffix};
 
 /// The maximum length of a name in bytes, including the prefix. Every push message contains the name.
-const MAX_NAME_BYTES: usize = 4096;
+pub(crate) const MAX_NAME_BYTES: usize = 4096;
 
 /// The kind of primitive that uses a name. While a name is in use, the server rejects every other kind.
 ///

@@ -31,7 +31,7 @@ pub(crate) use clock::{Clock, Moment, ServerTime};
 pub(crate) use executor::Executor;
 pub(crate) use holder_info::MAX_LABEL_BYTES;
 pub use key::Kind;
-pub(crate) use key::{Keys, Side};
+pub(crate) use key::{Keys, MAX_NAME_BYTES, Side};
 pub(crate) use local_queue::{Arrival, LocalQueue};
 pub(crate) use metrics::{AcquireTimer, Class};
 pub(crate) use observable::Observable;

@@ -337,6 +337,7 @@ impl<C> ClientBuilder<C> {
         limits::check("the retry jitter", jitter, limits::RETRY_DELAYS)?;
         keep_counters
             .map_or(Ok(()), |keep| limits::check("keep_counters", keep, limits::COUNTER_LIFETIMES))?;
+        limits::check_prefix(&defaults.prefix)?;
         limits::check_label(&defaults.label)
     }
 }

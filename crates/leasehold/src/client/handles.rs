@@ -26,8 +26,10 @@ pub(super) struct Defaults {
 impl Handles {
     pub(super) fn named(&self, name: &str, kind: Kind) -> Result<Lock, Error> {
         let keys = Keys::new(&self.defaults.prefix, name);
-        Ok(self
-            .for_keys(keys.map_err(|error| Error::invalid(error.to_string()).with_lock(name))?.of_kind(kind)))
+        Ok(self.for_keys(
+            keys.map_err(|error| Error::invalid(error.to_string()).with_lock(&abbreviate(name)))?
+                .of_kind(kind),
+        ))
     }
 
     pub(super) fn for_keys(&self, keys: Keys) -> Lock {
@@ -47,6 +49,14 @@ impl Handles {
     pub(super) fn address(&self) -> &str {
         self.driver.context.backend.address()
     }
+}
+
+/// Shortens an invalid name for its error, because it may have any length.
+fn abbreviate(name: &str) -> String {
+    const MAX_CHARS: usize = 64;
+    name.char_indices()
+        .nth(MAX_CHARS)
+        .map_or_else(|| name.to_owned(), |(end, _)| format!("{}…", &name[..end]))
 }
 
 impl fmt::Debug for Handles {

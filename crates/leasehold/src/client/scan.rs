@@ -177,6 +177,10 @@ impl FoundKey {
 
 /// Reads a name with its waiters.
 pub(super) async fn inspect(handles: &Handles, name: &str) -> Result<Inspection, Error> {
+    if !name.is_empty() {
+        // A name that is too long is not sent.
+        handles.named(name, Kind::Lock)?;
+    }
     let keys = key_names::keys_of(&format!("{}{name}", handles.defaults.prefix));
     let own = describe(handles, &keys[0], MAX_WAITERS).await?;
     if !own.is_free() {
@@ -188,7 +192,7 @@ pub(super) async fn inspect(handles: &Handles, name: &str) -> Result<Inspection,
             return Ok(other);
         }
     }
-    // An invalid name is an error, unless another library is using it.
+    // An empty name is an error, unless another library is using it.
     handles.named(name, Kind::Lock).map(|_| own)
 }
 

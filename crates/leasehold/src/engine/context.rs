@@ -7,13 +7,14 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc};
+use tokio::task::unconstrained;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::shutdown::ShutdownHooks;
 use super::state::{
-    CleanupQueue, Crowds, HoldEnding, Lateness, PendingReleases, ReleaseDelays, ReleaseJob, ReleaseKind,
-    ReportedOutage, SpawnedTasks, Table, UnservedCall, Watches,
+    CleanupQueue, Crowds, HoldEnding, InFlight, Lateness, PendingReleases, ReleaseDelays, ReleaseJob,
+    ReleaseKind, ReportedOutage, RequestKind, RequestLimits, SpawnedTasks, Table, UnservedCall, Watches,
 };
 use crate::backend::api::{Admit, Backend, BackendError, Priority};
 use crate::base::backstop::Backstop;
@@ -85,6 +86,7 @@ pub(crate) struct Context {
     pub(super) outage: ReportedOutage,
     /// Limits how often the client warns that a renewal has failed.
     pub(super) holds_at_risk: Mutex<BurstLimit>,
+    request_limits: RequestLimits,
     /// The mutex does not poison. A panic during an update can affect one owner, but must not stop all others.
     ///
     /// Nothing may log while it is locked, because the backstop needs it while the log's writer blocks.
@@ -136,6 +138,7 @@ impl Context {
             lease_retries: Mutex::default(),
             outage: ReportedOutage::default(),
             holds_at_risk: Mutex::default(),
+            request_limits: RequestLimits::default(),
             table,
             next_owner: AtomicU64::new(1),
             process_id: background.process_id(),
@@ -222,6 +225,22 @@ impl Context {
             return Ok(());
         }
         self.backend.admit(Admit { keys, priority, arrival: Arrival::at(self.now()) }).await
+    }
+
+    /// Waits until the server of `keys` has fewer requests of this kind in flight than their limit.
+    pub(super) async fn begin_request(&self, kind: RequestKind, keys: &Keys) -> InFlight {
+        self.request_limits.enter(kind, self.backend.address_of(keys)).await
+    }
+
+    /// Like [`begin_request`](Self::begin_request), but gives up after `limit`.
+    pub(super) async fn begin_request_within(
+        &self,
+        kind: RequestKind,
+        keys: &Keys,
+        limit: Duration,
+    ) -> Option<InFlight> {
+        // As for the limit itself, tokio's budget would make many timers in one task take quadratic time.
+        unconstrained(tokio::time::timeout(limit, self.begin_request(kind, keys))).await.ok()
     }
 
     /// Records a call that has ended without a hold. This can log, so neither the table nor a crowd may be locked.

@@ -107,6 +107,8 @@ impl Planner {
     /// The loop waits for the lock if the latest occurrence is open, has an attempt left and is not too late. Otherwise
     /// it sleeps until a retry, the next occurrence or the next poll.
     pub(super) async fn next_step(&mut self) -> Result<Step, Error> {
+        // Thousands of loops may wake in the same second.
+        let _in_flight = crate::engine::begin_planning(&self.lock.driver.context, &self.lock.spec.keys).await;
         let (job, due) = if let Some(due) = self.due {
             (self.confirm(due).await?, due)
         } else {

@@ -9,6 +9,9 @@ use crate::types::{Error, Refused};
 /// A distributed barrier, which releases all parties together once they have all reached it. It can then be reused.
 /// Created by [`Client::barrier`](crate::Client::barrier). Cheap to clone.
 ///
+/// Use at most 1,000 parties if the clients poll instead of receiving push messages. The server's work for one group then
+/// grows with the square of its size.
+///
 /// A barrier does not wait for replicas. If a failover loses the release of a group, a party that has already left
 /// counts once more, so the next group passes with too few parties.
 ///

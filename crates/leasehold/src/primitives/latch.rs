@@ -108,7 +108,7 @@ impl Latch {
     }
 
     /// Makes the latch open `life` after this handle [closes](Self::try_close) it, in case a process crashes before it
-    /// counts down. By default there is no limit.
+    /// counts down. By default there is no limit, and neither is there with a `life` of more than 100 years.
     ///
     /// # Errors
     ///
@@ -116,7 +116,7 @@ impl Latch {
     pub fn opens_after(self, life: Duration) -> Result<Self, Error> {
         limits::check("opens_after", life, limits::LATCH_LIFETIMES)
             .map_err(|message| self.lock.invalid(message))?;
-        Ok(Self { life: Some(life), ..self })
+        Ok(Self { life: (life <= limits::MAX_LATCH_LIFE).then_some(life), ..self })
     }
 
     /// Returns the name, including the prefix.

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::base::MAX_LABEL_BYTES;
+use crate::base::{MAX_LABEL_BYTES, MAX_NAME_BYTES};
 use crate::lease::{MAX_LEASE, MIN_LEASE};
 
 /// The default lease. It is renewed every 10 s, so it survives a failed renewal.
@@ -25,6 +25,9 @@ const MAX_STOP_REASON_BYTES: usize = 256;
 /// The most numbered permits of one name.
 pub(crate) const MAX_NUMBERS: u32 = 4096;
 
+/// A latch with a longer life gets no expiry, because the server refuses one that overflows its clock.
+pub(crate) const MAX_LATCH_LIFE: Duration = Duration::from_secs(100 * 366 * 24 * 3600);
+
 const MINUTE: Duration = Duration::from_secs(60);
 
 pub(crate) const LEASES: RangeInclusive<Duration> = MIN_LEASE..=MAX_LEASE;
@@ -45,6 +48,16 @@ pub(crate) fn check(option: &str, value: Duration, range: RangeInclusive<Duratio
     } else {
         Ok(())
     }
+}
+
+pub(crate) fn check_prefix(prefix: &str) -> Result<(), String> {
+    if prefix.len() >= MAX_NAME_BYTES {
+        return Err(format!(
+            "the prefix is {} bytes, which leaves no room for a name; both together may have at most {MAX_NAME_BYTES}",
+            prefix.len()
+        ));
+    }
+    Ok(())
 }
 
 pub(crate) fn check_label(label: &str) -> Result<(), String> {

@@ -49,6 +49,17 @@ pub(crate) async fn admit_slot_check(context: &Context, spec: &Spec) -> Result<(
     }
 }
 
+/// Waits until a scheduler loop may send the requests that plan its next step. They count as one until the result is
+/// dropped.
+#[cfg(feature = "schedule")]
+pub(crate) async fn begin_planning(context: &Context, keys: &Keys) -> Option<impl Sized + use<>> {
+    // The loops run in the user's tasks, which may stop polling them. The others then continue after this time.
+    const MAX_WAIT: std::time::Duration = std::time::Duration::from_secs(60);
+    // The wait needs a timer. If the requests need a runtime too, or the process has forked, they report that.
+    context.ensure_not_forked().and_then(|()| crate::engine::context::ensure_runtime()).ok()?;
+    context.begin_request_within(crate::engine::state::RequestKind::Schedule, keys, MAX_WAIT).await
+}
+
 /// Marks the attempt that `owner` is running as stopped, if there is one. The client that asks for the stop records
 /// this itself, because the owner's process may be killed before it can. The attempt would then look like a crash, and
 /// could be retried.

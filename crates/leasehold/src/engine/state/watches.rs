@@ -74,6 +74,8 @@ pub(crate) struct Read {
     number: u64,
     /// The number of reads that have failed since the last success.
     pub(crate) failures: u32,
+    /// The server may be tracking the key of a free lock because of an earlier read.
+    was_tracked_while_free: bool,
 }
 
 /// Delivers the result of a read. It wakes tasks, so it runs after the mutex is released.
@@ -210,9 +212,21 @@ impl Watches {
             let Some(lock) = self.locks.get_mut(&key) else { continue };
             lock.due = Moment::NEVER;
             lock.reading = Some(number);
-            reads.push(Read { keys: lock.keys.clone(), number, failures: lock.failures });
+            reads.push(Read {
+                keys: lock.keys.clone(),
+                number,
+                failures: lock.failures,
+                was_tracked_while_free: lock.tracked_while_free,
+            });
         }
         reads
+    }
+
+    /// Removes the unsent reads whose locks have lost their last watcher.
+    pub(crate) fn remove_unwatched(&mut self, reads: &mut Vec<Read>) {
+        let unwatched = reads.extract_if(.., |read| !self.locks.contains_key(read.keys.name()));
+        // `remove` has left the untracking to the read.
+        self.unwatched.extend(unwatched.filter(|read| read.was_tracked_while_free).map(|read| read.keys));
     }
 
     /// Ends a read, and schedules the next one within `delay`. `observation` is `None` if the read has failed. Returns

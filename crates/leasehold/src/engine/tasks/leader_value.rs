@@ -13,7 +13,7 @@ use crate::base::HoldState;
 use crate::engine::context::Context;
 use crate::engine::ops::confirm::proclaim;
 use crate::engine::ops::watch::observe;
-use crate::engine::state::Record;
+use crate::engine::state::{Record, RequestKind};
 use crate::types::Error;
 
 /// The value that a leader wants to publish. The task that writes it to the server holds the mutex until the reply, so
@@ -46,8 +46,11 @@ pub(crate) async fn run(context: Arc<Context>, record: Arc<Record>, value: Leade
 /// same value would make every observer read the lock again, and stop the server from reporting the key's next change
 /// to this client.
 async fn restore(context: &Context, record: &Record, value: &LeaderValue) -> Result<(), Error> {
+    let in_flight = context.begin_request(RequestKind::LeaderValue, &record.keys).await;
     // `None` if the lock has no holder, or its holder has no value.
     let published = observe(context, &record.keys).await?.value;
+    // A caller's `proclaim` may keep the mutex for any time, which must not delay the checks of other leaders.
+    drop(in_flight);
     let value = value.lock().await;
     if published.as_ref() != Some(&*value) {
         // This is safe even if the lock is free or has another holder. The script writes only if this owner holds the

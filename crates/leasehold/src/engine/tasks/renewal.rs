@@ -16,7 +16,7 @@ use crate::backend::api::{BackendError, BackendErrorKind, Call, Renew, Timeout};
 use crate::base::{Keys, Moment, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::{loss, renewal_reply};
-use crate::engine::state::{Due, Record, ReleaseJob, Spec};
+use crate::engine::state::{Due, Record, ReleaseJob, RequestKind, Spec};
 use crate::types::failover::LOST_REPLICA_PAUSE;
 
 /// Renewals that are due within this time are sent early, together with those that are due now.
@@ -86,10 +86,16 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
 
 /// Renews a batch. If the server rejects it permanently, returns its requests to be resent one by one, because a
 /// missing permission for one key fails the whole batch.
-async fn renew(context: &Context, batch: Vec<Renew>) -> Vec<Renew> {
-    let owners: Vec<u64> = batch.iter().map(|request| request.owner.count).collect();
+async fn renew(context: &Context, mut batch: Vec<Renew>) -> Vec<Renew> {
+    // The schedules already count this request as in flight, so they add no other while it waits.
+    let _in_flight = context.begin_request(RequestKind::Renewal, &batch[0].keys).await;
     let sent = context.now();
-    // A batch is never empty, and all of its requests have the same timeout.
+    refresh(context, &mut batch, sent);
+    if batch.is_empty() {
+        return Vec::new();
+    }
+    let owners: Vec<u64> = batch.iter().map(|request| request.owner.count).collect();
+    // `batches` has grouped the requests by their timeout.
     let within = reply_timeout(&batch[0], context.settings.command_timeout);
     let call = |timeout| context.backend.renew(&batch, timeout);
     let results = match await_reply(context, &batch[0].keys, &owners, sent, within, call).await {
@@ -111,8 +117,23 @@ async fn renew(context: &Context, batch: Vec<Renew>) -> Vec<Renew> {
     Vec::new()
 }
 
+/// Updates a batch that may have waited. Removes the holds that have ended, and shortens the requests of fixed leases,
+/// which would otherwise extend their keys by the time of the wait.
+fn refresh(context: &Context, batch: &mut Vec<Renew>, now: Moment) {
+    let table = context.table();
+    batch.retain_mut(|request| {
+        let Some(hold) = table.hold(request.owner.count) else { return false };
+        request.lease = hold.schedule.lease_to_request(now);
+        true
+    });
+}
+
 /// Claims the grant of a hold that started early.
 async fn claim(context: &Context, record: Arc<Record>, spec: Arc<Spec>) {
+    let _in_flight = context.begin_request(RequestKind::Claim, &spec.keys).await;
+    if context.table().hold(record.owner.count).is_none() {
+        return;
+    }
     let owners = [record.owner.count];
     let sent = context.now();
     // The reply is overdue after half of the time that the grant has left. A tenth, as for a renewal, would be too

@@ -16,6 +16,7 @@ use tracing::{debug, warn};
 use super::batches::batches;
 use crate::backend::api::{BackendError, BackendErrorKind, Renew, ShareState};
 use crate::engine::context::Context;
+use crate::engine::state::RequestKind;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -46,7 +47,14 @@ pub(super) async fn run(context: &Context) -> Infallible {
 /// closed.
 async fn check(context: &Context, batch: &[Renew]) -> Option<BackendError> {
     // `extended` returns the backend's optional operations. It is `None` on a quorum, which has no shared holds.
-    let result = context.backend.extended()?.check_shares(batch, context.settings.command_timeout).await;
+    let backend = context.backend.extended()?;
+    let keys = &batch.first()?.keys;
+    let timeout = context.settings.command_timeout;
+    // The wait is limited, because a dead shard would otherwise delay the next round for all others.
+    let result = match context.begin_request_within(RequestKind::ShareCheck, keys, timeout).await {
+        Some(_in_flight) => backend.check_shares(batch, timeout).await,
+        None => Err(BackendError::overloaded(&context.backend.address_of(keys))),
+    };
     let now = context.now();
     let mut table = context.table();
     match result {

@@ -22,8 +22,8 @@ use crate::backend::api::{BackendError, Observation, Observe};
 use crate::base::{Keys, Moment};
 use crate::engine::context::Context;
 use crate::engine::ops::retry::{may_retry, send_with_retries};
-use crate::engine::state::Read;
 use crate::engine::state::waitlist::{FIRST_WAITER_DELAY, MAX_INTERVAL, MIN_INTERVAL};
+use crate::engine::state::{Read, RequestKind};
 use crate::types::{Phase, Remaining, Seen};
 
 /// The most locks in one request.
@@ -35,6 +35,9 @@ const PAUSE: Duration = Duration::from_millis(5);
 
 /// The time between two reads of a lock that is free or held by another program, if the server does not report changes.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The longest time for which a request to untrack a lock waits to be sent, which bounds their number in an outage.
+const MAX_UNTRACK_WAIT: Duration = Duration::from_secs(60);
 
 /// Reads the watched locks as they become due, and untracks those without watchers, until `stop` is cancelled.
 pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
@@ -70,6 +73,10 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
 /// Makes the server stop tracking the key of a lock that has no watchers. A failure is only logged, because it just
 /// leaves an entry in the server's tracking table, whose size the server limits.
 async fn untrack(context: &Context, keys: Keys) {
+    let Some(_in_flight) = context.begin_request_within(RequestKind::Untrack, &keys, MAX_UNTRACK_WAIT).await
+    else {
+        return tracing::debug!("cannot end change tracking, because too many requests are waiting");
+    };
     let send = || context.backend.untrack(&keys, context.settings.command_timeout);
     if let Err(error) = send_with_retries(context, &keys, Phase::Inspect, send).await {
         tracing::debug!(%error, "cannot end change tracking");
@@ -96,21 +103,30 @@ fn batches(context: &Context, reads: Vec<Read>) -> Vec<Vec<Read>> {
 }
 
 /// Reads these locks, schedules their next reads, and delivers the results to their watchers.
-async fn read_batch(context: &Context, batch: Vec<Read>) {
+async fn read_batch(context: &Context, mut batch: Vec<Read>) {
+    // The locks already count as being read, so none gets another read while this one waits.
+    let in_flight = context.begin_request(RequestKind::WatchRead, &batch[0].keys).await;
+    context.watches.lock().remove_unwatched(&mut batch);
+    if batch.is_empty() {
+        return;
+    }
     let started = context.now();
     let timeout = context.settings.command_timeout;
     // `track` asks the server to report the next change of each lock.
     let observe = |locks| context.backend.observe(Observe { locks, track: true }, timeout);
     let locks: Vec<Keys> = batch.iter().map(|read| read.keys.clone()).collect();
-    let results: Vec<_> = match observe(&locks).await {
+    let result = observe(&locks).await;
+    drop(in_flight);
+    let results: Vec<_> = match result {
         Ok(observations) => observations.into_iter().map(Ok).collect(),
         // A permanent error may concern only one of the locks, such as a key that the user may not read. Each lock is
         // therefore read alone.
         Err(error) if locks.len() > 1 && !error.may_recover() => {
-            let singles = join_all(locks.chunks(1).map(observe)).await.into_iter();
-            singles
-                .map(|result| result?.pop().ok_or_else(|| BackendError::unexpected_reply("observe")))
-                .collect()
+            let singles = locks.chunks(1).map(|lock| async move {
+                let _in_flight = context.begin_request(RequestKind::WatchRead, &lock[0]).await;
+                observe(lock).await?.pop().ok_or_else(|| BackendError::unexpected_reply("observe"))
+            });
+            join_all(singles).await
         }
         Err(error) => vec![Err(error); locks.len()],
     };

@@ -18,6 +18,7 @@ mod missed_release;
 mod overload;
 mod quorum;
 mod recovery;
+mod request_limits;
 mod requests;
 mod sale;
 mod scene;

@@ -53,16 +53,18 @@ end
 
 -- Returns whether a client that is not live counts as gone before its minute has passed. That is so in a long queue,
 -- where every hand-over would otherwise read all its waiters. A late client gets 5 s, because it may only be busy. A
--- barrier keeps its waiters, because they may belong to a departing party.
-local function is_gone_early(ctx, status, deadline)
+-- barrier keeps its waiters while a party is departing, because they may belong to it. At other times, dead waiters would
+-- make its queue look complete, so that every arrival would read all of it.
+local function is_gone_early(ctx, cache, status, deadline)
   local is_unresponsive = status == 'unreachable' or deadline + 5000000 <= ctx.now
-  return is_unresponsive and ctx.kind ~= 'b' and redis.call('ZCARD', ctx.queue) > 64
+  return is_unresponsive and (ctx.kind ~= 'b' or cache.no_party) and redis.call('ZCARD', ctx.queue) > 64
 end
 
 -- Returns an empty cache of client statuses, which classify_clients fills with up to `limit` clients.
 --   status     by client. The calling client is live.
 --   channels   by client. The calling client and polling clients have none, because they get no message.
 --   uncounted  whether subscribers could not be counted. A client may then be subscribed on another server.
+--   no_party   set by a caller that knows that no barrier party is departing
 local function new_client_cache(ctx, limit)
   return {status = {[ctx.client] = 'live'}, channels = {}, uncounted = false, capacity = limit}
 end
@@ -110,7 +112,7 @@ local function classify_clients(ctx, cache, clients)
     status[known[n]] = client_status(deadlines[n], modes[n], missed_grants[n], subscribers, ctx.now)
     if status[known[n]] ~= 'live' then
       --@include is_gone_early
-      status[known[n]] = is_gone_early(ctx, status[known[n]], deadlines[n]) and 'gone' or status[known[n]]
+      status[known[n]] = is_gone_early(ctx, cache, status[known[n]], deadlines[n]) and 'gone' or status[known[n]]
     end
     if modes[n] ~= 'p' then
       cache.channels[known[n]] = channels[n]

@@ -123,6 +123,11 @@ local function enqueue(ctx, request, stored, will_serve, gone, min_ticket)
     return nil
   end
   local ticket = request.ticket or stored.ticket
+  if ctx.kind == 'b' and ticket and not stored.ticket then
+    -- This waiter was removed. With its old ticket, it would pass with a departing party that has not counted it.
+    --@include short_field
+    ticket = not short_field(ctx.waiters, 'party') and ticket
+  end
   if not ticket then
     local last_ticket = redis.call('ZRANGE', ctx.queue, '-1', '-1', 'WITHSCORES')[2]
     local least = math.max((tonumber(last_ticket) or 0) + 1, min_ticket or 0)

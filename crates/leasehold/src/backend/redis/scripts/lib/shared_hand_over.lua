@@ -184,6 +184,7 @@ local function serve_queue(ctx, record, caller)
   local cache = new_client_cache(ctx, is_barrier and math.huge or 512)
   local outcome = new_outcome(cache.channels)
   local party = is_barrier and short_field(ctx.waiters, 'party')
+  cache.no_party = not party
   local arrived, late, gone = scan_shared_queue(ctx, record, outcome, cache, party)
   if #arrived > 0 then
     --@include open_barrier

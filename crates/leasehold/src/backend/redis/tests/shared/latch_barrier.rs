@@ -156,7 +156,8 @@ async fn mark_late(admin: &mut Admin, keys: &Keys, client: Uuid) {
     let liveness = format!("c:{client}");
     let entry = admin_call(admin, &["HGET", &waiters, &liveness]).await.text();
     let (_, channel) = entry.split_once(' ').unwrap();
-    admin_call(admin, &["HSET", &waiters, &liveness, &format!("1000 {channel}")]).await;
+    let now = admin_call(admin, &["EVAL", "return redis.call('TIME')[1]", "0"]).await.text();
+    admin_call(admin, &["HSET", &waiters, &liveness, &format!("{now}000000 {channel}")]).await;
 }
 
 #[tokio::test]
@@ -204,6 +205,29 @@ async fn late_client_is_not_released_with_the_generation() {
         1,
         "it waits for the next generation"
     );
+}
+
+/// A client without a subscription looks like one that has crashed.
+#[tokio::test]
+async fn large_barrier_removes_unreachable_waiters_and_they_return_behind_a_departing_party() {
+    let server = TestServer::start().await;
+    let mut admin = server.admin().await;
+    let keys = keys(&server, "crashed").of_kind(Kind::Barrier);
+    let parties = permits(0, 70);
+    let mut absent = Client::new(&server).await;
+    let mut client = Client::new(&server).await;
+    let (removed, ticket) = absent.enqueue_share(&keys, parties).await;
+    let liveness = format!("c:{}", removed.client);
+    admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &liveness, "9000000000000000 c nowhere"])
+        .await;
+    for _ in 0..69 {
+        client.enqueue_share(&keys, parties).await;
+    }
+    assert_eq!(admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 69);
+    let last = client.new_owner();
+    assert!(client.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap().more_to_grant);
+    let reply = absent.acquire_share(&keys, removed, parties, Mode::Wait(Some(ticket))).await.unwrap();
+    assert!(matches!(reply.body, AcquireReply::Queued { position: 0, .. }), "{:?}", reply.body);
 }
 
 /// Each waiter has its own client, and there are more of them than other scripts would scan.

@@ -1,0 +1,134 @@
+//! A client with many holds, watches or schedules bounds its requests of each kind on each server.
+
+use std::iter::repeat;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use tokio::time::sleep;
+
+use super::scene::Scene;
+use crate::simulation::ms;
+use crate::simulation::world::{Fault, Layout, Process, Tap, Trace};
+use crate::{Ack, Client, Guard, Schedule, Slot};
+
+const LEASE: Duration = ms(9_000);
+
+/// A client of a cluster. Its locks have different hash tags, so each needs its own requests.
+struct Busy<'a> {
+    scene: &'a Scene,
+    process: Process,
+    client: Client,
+    tap: Arc<Mutex<Tap>>,
+}
+
+impl<'a> Busy<'a> {
+    /// The client does not wait for replicas, because the tap would not see those requests.
+    async fn start(scene: &'a Scene) -> Self {
+        let mut process = Process::start(&scene.world, "client", 1.0);
+        let tap = process.tap.insert(Arc::default()).clone();
+        let builder = scene.deployment.builder().acknowledge(Ack::none());
+        let client = builder.connect_in(process.environment(true)).await.unwrap();
+        Self { scene, process, client, tap }
+    }
+
+    /// Delays the replies to `request`, and returns the most that are in flight during the next `duration`.
+    async fn most_in_flight(&self, request: &'static str, duration: Duration) -> usize {
+        self.tap.lock().plans.push((request, Box::new(repeat(Fault::DelayReply(ms(700))))));
+        let end = self.scene.world.now() + duration;
+        let mut sent = Vec::new();
+        while self.scene.world.now() < end {
+            sent.push(self.tap.lock().count(request));
+            sleep(ms(100)).await;
+        }
+        sent.windows(7).map(|window| window[6] - window[0]).max().unwrap()
+    }
+}
+
+fn names(scene: &Scene, shard: usize, count: usize) -> impl Iterator<Item = String> {
+    (0..).map(|n| format!("lock{n}")).filter(move |name| scene.deployment.shard_of(name) == shard).take(count)
+}
+
+async fn hold(client: &Client, names: impl Iterator<Item = String>) -> Vec<Guard> {
+    let locks: Vec<_> = names.map(|name| client.lock(&name).unwrap().renewed(LEASE).unwrap()).collect();
+    join_all(locks.iter().map(async |lock| lock.acquire().await.unwrap())).await
+}
+
+#[track_caller]
+fn assert_never_at_risk(guards: &[Guard]) {
+    assert!(guards.iter().all(|guard| guard.is_held()));
+    assert_eq!(Trace::current().count("a renewal failed"), 0);
+}
+
+#[test]
+fn renewals_in_flight_are_bounded_and_waiting_is_no_failure() {
+    Scene::run(Layout::Cluster, async |scene| {
+        let busy = Busy::start(&scene).await;
+        let guards = hold(&busy.client, names(&scene, 0, 1_100)).await;
+        // A reply is overdue after 900 ms, and the last ones arrive 1,400 ms after their renewals were due.
+        assert_eq!(busy.most_in_flight("renew", ms(5_000)).await, 1_024);
+        assert_never_at_risk(&guards);
+    });
+}
+
+#[test]
+fn a_frozen_shard_gets_bounded_renewals_and_the_holds_on_the_others_survive() {
+    Scene::run(Layout::Cluster, async |scene| {
+        let busy = Busy::start(&scene).await;
+        let frozen = hold(&busy.client, names(&scene, 0, 1_100)).await;
+        let others = hold(&busy.client, names(&scene, 1, 10).chain(names(&scene, 2, 10))).await;
+        sleep(ms(2_000)).await;
+        scene.world.network().machines[scene.deployment.primaries()[0]].is_frozen = true;
+        sleep(ms(1_300)).await;
+        assert_eq!(busy.tap.lock().count("renew"), 1_024 + others.len());
+        sleep(LEASE).await;
+        assert!(others.iter().all(|guard| guard.is_held()));
+        assert!(!frozen.iter().any(|guard| guard.is_held()));
+    });
+}
+
+#[test]
+fn more_holds_than_the_limit_survive_on_a_distant_shard_with_a_replica() {
+    Scene::run(Layout::Cluster, async |scene| {
+        scene.world.network().machines[scene.deployment.primaries()[0]].request_delay = ms(200);
+        let peer = scene.peer("client", scene.deployment.builder()).await;
+        let guards = hold(peer.client(), names(&scene, 0, 1_500)).await;
+        sleep(LEASE).await;
+        assert_never_at_risk(&guards);
+    });
+}
+
+#[test]
+fn reads_of_watches_in_flight_are_bounded() {
+    Scene::run(Layout::Cluster, async |scene| {
+        let busy = Busy::start(&scene).await;
+        let reads = names(&scene, 0, 300).map(async |name| {
+            let mut watch = busy.client.lock(&name).unwrap().watch();
+            assert!(watch.next().await.unwrap().unwrap().is_free());
+        });
+        let (most, _) = tokio::join!(biased; busy.most_in_flight("observe", ms(2_000)), join_all(reads));
+        assert_eq!(most, 256);
+    });
+}
+
+#[test]
+fn requests_of_schedules_in_flight_are_bounded_and_every_job_runs() {
+    Scene::run(Layout::Cluster, async |scene| {
+        let busy = Busy::start(&scene).await;
+        let runs = Arc::new(Mutex::new(0));
+        for name in names(&scene, 0, 300) {
+            let slot = Slot::cron(Schedule::new("* * * * *", "UTC").unwrap());
+            let scheduler = busy.client.lock(&name).unwrap().scheduler(slot).unwrap();
+            let runs = runs.clone();
+            let running = scheduler.run(std::future::pending::<()>(), move |_, _| {
+                *runs.lock() += 1;
+                async { Ok::<_, crate::Error>(()) }
+            });
+            busy.process.spawn(async move { panic!("the loop has ended: {:?}", running.await) });
+        }
+        sleep(ms(59_000).saturating_sub(scene.world.now())).await;
+        assert_eq!(busy.most_in_flight("register_job", ms(5_000)).await, 256);
+        assert_eq!(*runs.lock(), 300);
+    });
+}
