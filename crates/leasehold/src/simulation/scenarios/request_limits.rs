@@ -2,6 +2,7 @@
 
 use std::iter::repeat;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -14,6 +15,9 @@ use crate::simulation::world::{Fault, Layout, Process, Tap, Trace};
 use crate::{Ack, Client, Guard, Schedule, Slot};
 
 const LEASE: Duration = ms(9_000);
+
+/// The first renewal is early, because it starts the tracking of the key.
+const FIRST_RENEWAL: Duration = ms(1_000);
 
 /// A client of a cluster. Its locks have different hash tags, so each needs its own requests.
 struct Busy<'a> {
@@ -33,16 +37,22 @@ impl<'a> Busy<'a> {
         Self { scene, process, client, tap }
     }
 
-    /// Delays the replies to `request`, and returns the most that are in flight during the next `duration`.
-    async fn most_in_flight(&self, request: &'static str, duration: Duration) -> usize {
-        self.tap.lock().plans.push((request, Box::new(repeat(Fault::DelayReply(ms(700))))));
-        let end = self.scene.world.now() + duration;
-        let mut sent = Vec::new();
-        while self.scene.world.now() < end {
-            sent.push(self.tap.lock().count(request));
-            sleep(ms(100)).await;
-        }
-        sent.windows(7).map(|window| window[6] - window[0]).max().unwrap()
+    fn freeze_first_shard(&self, is_frozen: bool) {
+        self.scene.world.network().machines[self.scene.deployment.primaries()[0]].is_frozen = is_frozen;
+    }
+
+    /// Freezes the first shard for a second, and returns how often the client sends `command` meanwhile.
+    async fn count_unanswered(&self, command: &'static str) -> usize {
+        let count = Arc::new(AtomicUsize::new(0));
+        let counter = count.clone();
+        self.scene.world.network().on_request(self.process.host, move |name| {
+            counter.fetch_add(usize::from(name == command.as_bytes()), Ordering::Relaxed);
+            None
+        });
+        self.freeze_first_shard(true);
+        sleep(ms(1_000)).await;
+        self.freeze_first_shard(false);
+        count.load(Ordering::Relaxed)
     }
 }
 
@@ -67,7 +77,11 @@ fn renewals_in_flight_are_bounded_and_waiting_is_no_failure() {
         let busy = Busy::start(&scene).await;
         let guards = hold(&busy.client, names(&scene, 0, 1_100)).await;
         // A reply is overdue after 900 ms, and the last ones arrive 1,400 ms after their renewals were due.
-        assert_eq!(busy.most_in_flight("renew", ms(5_000)).await, 1_024);
+        busy.tap.lock().plans.push(("renew", Box::new(repeat(Fault::DelayReply(ms(700))))));
+        sleep(FIRST_RENEWAL + ms(500)).await;
+        assert_eq!(busy.tap.lock().count("renew"), 1_024);
+        sleep(ms(1_500)).await;
+        assert_eq!(busy.tap.lock().count("renew"), 1_100);
         assert_never_at_risk(&guards);
     });
 }
@@ -78,9 +92,8 @@ fn a_frozen_shard_gets_bounded_renewals_and_the_holds_on_the_others_survive() {
         let busy = Busy::start(&scene).await;
         let frozen = hold(&busy.client, names(&scene, 0, 1_100)).await;
         let others = hold(&busy.client, names(&scene, 1, 10).chain(names(&scene, 2, 10))).await;
-        sleep(ms(2_000)).await;
-        scene.world.network().machines[scene.deployment.primaries()[0]].is_frozen = true;
-        sleep(ms(1_300)).await;
+        busy.freeze_first_shard(true);
+        sleep(FIRST_RENEWAL + ms(500)).await;
         assert_eq!(busy.tap.lock().count("renew"), 1_024 + others.len());
         sleep(LEASE).await;
         assert!(others.iter().all(|guard| guard.is_held()));
@@ -103,12 +116,16 @@ fn more_holds_than_the_limit_survive_on_a_distant_shard_with_a_replica() {
 fn reads_of_watches_in_flight_are_bounded() {
     Scene::run(Layout::Cluster, async |scene| {
         let busy = Busy::start(&scene).await;
-        let reads = names(&scene, 0, 300).map(async |name| {
+        let read = async |name: String| {
             let mut watch = busy.client.lock(&name).unwrap().watch();
             assert!(watch.next().await.unwrap().unwrap().is_free());
-        });
-        let (most, _) = tokio::join!(biased; busy.most_in_flight("observe", ms(2_000)), join_all(reads));
-        assert_eq!(most, 256);
+        };
+        // This opens the connections.
+        read(names(&scene, 0, 1).next().unwrap()).await;
+        let reads = async { join_all(names(&scene, 0, 300).map(read)).await };
+        // Each read begins with `EXISTS`, which makes the server track the key.
+        let (count, _) = tokio::join!(biased; busy.count_unanswered("EXISTS"), reads);
+        assert_eq!(count, 256);
     });
 }
 
@@ -127,8 +144,9 @@ fn requests_of_schedules_in_flight_are_bounded_and_every_job_runs() {
             });
             busy.process.spawn(async move { panic!("the loop has ended: {:?}", running.await) });
         }
-        sleep(ms(59_000).saturating_sub(scene.world.now())).await;
-        assert_eq!(busy.most_in_flight("register_job", ms(5_000)).await, 256);
+        sleep(ms(59_500).saturating_sub(scene.world.now())).await;
+        assert_eq!(busy.count_unanswered("EVALSHA").await, 256);
+        sleep(ms(2_000)).await;
         assert_eq!(*runs.lock(), 300);
     });
 }
