@@ -118,7 +118,7 @@ async fn invalid_client_options_are_rejected_before_connecting() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let with = |change: fn(ClientBuilder) -> ClientBuilder| change(Client::builder(&relay.url()));
-    let cases: [(ClientBuilder, &str); 14] = [
+    let cases: [(ClientBuilder, &str); 15] = [
         (with(|b| b.lease(ms(199))), "at least 200ms"),
         (with(|b| b.lease(Duration::MAX)), "at most 86400s"),
         (with(|b| b.margin(Duration::from_secs(11))), "margin"),
