@@ -58,6 +58,7 @@ pub(crate) struct PendingRelease {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Delayed {
     Await,
+    #[cfg(feature = "blocking")]
     Ignore,
 }
 
