@@ -46,7 +46,7 @@ impl FencedStore for FencedObjectStore {
             match object.put(value.to_vec()).await {
                 // As in the other stores, a write replaces those of other claims with the same token.
                 Err(FenceError::Conflict { ours }) => {
-                    *object = self.fence.claim(&ours, &path(ours.resource())).await?
+                    *object = self.fence.claim(&ours, &path(ours.resource())).await?;
                 }
                 result => return result,
             }

@@ -258,7 +258,7 @@ async fn blocking_work_keeps_its_lock_until_it_returns() {
         |client, work| drop(client.lock("a").unwrap().run(work)),
         |client, mut work| drop(client.all(["a"]).unwrap().run(|all| work(all.holds().next().unwrap()))),
         |client, work| {
-            drop(client.lock("a").unwrap().once(&Slot::named("today", leasehold_tests::WEEK).unwrap(), work))
+            drop(client.lock("a").unwrap().once(&Slot::named("today", leasehold_tests::WEEK).unwrap(), work));
         },
         |client, work| drop(client.election("a").unwrap().run("me", work)),
         |client, mut work| {

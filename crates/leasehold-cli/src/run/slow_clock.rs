@@ -28,6 +28,10 @@ pub(super) async fn wait(
     limit: Duration,
 ) -> Result<(), leasehold::Error> {
     // This is read first, so that a slow reply does not look like a slow clock.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the timer has used this clock, and the server's still picks the slot"
+    )]
     let host_time = SystemTime::now();
     let server_time = lock.server_time().await?;
     let Some((latest, next)) = schedule.latest_at(server_time).zip(schedule.next_after(server_time)) else {

@@ -102,7 +102,7 @@ async fn a_second_job_with_the_same_name_and_schedule_is_refused() {
     // Another host may have another command line.
     let key = format!("{{{}report}}:fence:slot=2027-03-01T02%3A00%3A00Z", calendar.server.prefix());
     let mut admin = calendar.server.admin().await;
-    let success = admin.call(&["GET", &key]).await.text().to_string();
+    let success = admin.call(&["GET", &key]).await.text();
     let (start, rest) = success.split_once(" w").unwrap();
     admin.call(&["SET", &key, &format!("{start} w1|{}", rest.split_once('|').unwrap().1), "KEEPTTL"]).await;
     assert_eq!(calendar.run(&NIGHTLY, "echo vacuum").await.code, Some(0));

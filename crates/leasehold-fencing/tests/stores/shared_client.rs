@@ -59,7 +59,7 @@ async fn a_fenced_read_does_not_accept_the_reply_of_another() {
     let claim = claim(&client).await;
     let get = |key| claim.call(FencedCommand::new("GET").key(key));
     let both = join(get("a"), get("b"));
-    let (first, second) = with_reply_of(&client, &["PING"], both).await;
+    let (first, second) = Box::pin(with_reply_of(&client, &["PING"], both)).await;
     assert_detected(first);
     assert_detected(second);
 

@@ -49,7 +49,7 @@ async fn has_mark(pool: &PgPool, token: &Token) -> bool {
 }
 
 fn assert_refused(outcome: Result<(), Error>, case: &str) {
-    let error = outcome.expect_err(case);
+    let Err(error) = outcome else { panic!("{case}: the call was accepted") };
     assert_eq!(sqlstate(&error), "LH005", "{case}: {error}");
     assert!(error.to_string().contains("LH005 fence_check protects nothing in autocommit mode"), "{error}");
 }

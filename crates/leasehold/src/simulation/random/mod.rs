@@ -141,7 +141,7 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
 async fn check_recovered(layout: Layout, Member { client, process, link, .. }: &Member) {
     if layout == Layout::Cluster && !link.distance.is_zero() {
         // The workload may have left a shard unused, and a distant one takes longer to connect to than `health` waits.
-        client.health().await;
+        let _ = client.health().await;
         sleep(Duration::from_secs(1)).await;
     }
     let health = client.health().await;

@@ -16,7 +16,7 @@ fn a_loop_restores_a_success_that_a_snapshot_lacks() {
             fleet.at(5).await;
             let before = fleet.attempts();
             world.network().kill(0);
-            fleet.scene.deployment.start_again(0, snapshot.into());
+            fleet.scene.deployment.start_again(0, snapshot);
             sleep(SECOND * 70).await;
             fleet.instance(&slot, QUICK);
             let job = fleet.at(8).await;

@@ -36,7 +36,7 @@ async fn monitor(node: &NodeState) {
     loop {
         match read(node).await {
             Ok(Some(reading)) if history.shows_danger(&reading, has_hold_vanished) => {
-                refuse(node, &reading.policy)
+                refuse(node, &reading.policy);
             }
             Ok(Some(_)) => allow(node),
             Err(error) if error.may_recover() => {
