@@ -97,7 +97,7 @@ pub(crate) struct Acquire {
 ]))]
 pub(crate) struct Renew {
     /// The hand-off string printed by `acquire` or `renew` [default: $LOCK_HOLD]
-    #[arg(value_parser = value::word(), env = "LOCK_HOLD", hide_env = true, allow_hyphen_values = true)]
+    #[arg(value_parser = value::word(), env = "LOCK_HOLD", hide_env = true)]
     pub(crate) hold: String,
 
     /// Length of the new lease [default: the same as before]
@@ -114,7 +114,7 @@ pub(crate) struct Renew {
 ]))]
 pub(crate) struct Release {
     /// The hand-off string printed by `acquire` or `renew` [default: $LOCK_HOLD]
-    #[arg(value_parser = value::word(), env = "LOCK_HOLD", hide_env = true, allow_hyphen_values = true)]
+    #[arg(value_parser = value::word(), env = "LOCK_HOLD", hide_env = true)]
     pub(crate) hold: String,
 }
 

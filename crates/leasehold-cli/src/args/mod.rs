@@ -52,9 +52,16 @@ fn with_common_rules(command: clap::Command) -> clap::Command {
     command.mut_subcommands(with_common_rules).mut_args(|arg| match arg.get_id().as_str() {
         "name" => arg.value_parser(value::name),
         "pattern" => arg.value_parser(value::key_part),
+        // Without the condition, clap would also take a mistyped option, or `-uURL`, for the hand-off string.
+        "hold" if has_hand_off_with_hyphen() => arg.allow_hyphen_values(true),
         _ if arg.get_env().map(ToOwned::to_owned).is_some_and(is_empty) => arg.env(None),
         _ => arg,
     })
+}
+
+fn has_hand_off_with_hyphen() -> bool {
+    let is_hand_off = |word: &str| word.starts_with('-') && word.parse::<leasehold::HandOff>().is_ok();
+    std::env::args_os().any(|word| word.to_str().is_some_and(is_hand_off))
 }
 
 /// Run jobs under a distributed lock on Redis or Valkey, and inspect locks.

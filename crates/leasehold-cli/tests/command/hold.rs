@@ -22,6 +22,13 @@ async fn assert_fails(server: &Server, arguments: &[&str], code: i32) -> String 
 }
 
 #[tokio::test]
+async fn mistyped_option_is_not_taken_for_the_hand_off_string() {
+    let server = Server::start().await;
+    let output = execute(&mut leasehold(&server, &["release", "--quite"])).await;
+    assert!(output.code == Some(64) && output.err.contains("--quiet"), "{output:?}");
+}
+
+#[tokio::test]
 async fn hand_off_string_may_begin_with_a_hyphen() {
     let server = Server::dedicated().await;
     // Without a prefix, the string begins with the name. Only the administrator may use such a key.
