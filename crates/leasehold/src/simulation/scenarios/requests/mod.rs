@@ -111,6 +111,8 @@ async fn run(scene: &mut Scene, exchange: Exchange, faults: &[(Message, Fault)])
     let builder =
         scene.deployment.builder().command_timeout(ms(COMMAND_TIMEOUT)).retry(ms(10), ms(100), ms(10));
     let peers = [scene.peer("a", builder.clone()).await, scene.peer("b", builder).await];
+    // A new client checks its server's settings in the background, which would shift the positions in some runs.
+    sleep(ms(10)).await;
     let seen = Arc::default();
     peers.iter().enumerate().for_each(|(index, peer)| intercept(scene, peer, index, faults, &seen));
     timeout(PROGRESS_LIMIT, Box::pin(exchange.run(scene, &peers, &name)))
