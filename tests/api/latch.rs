@@ -113,6 +113,7 @@ async fn count_down_while_subscribing_is_not_missed() {
 /// The next caller finds no latch and releases all waiters.
 #[tokio::test]
 async fn waiters_of_a_deleted_latch_fail() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;
     // A client that polls notices the deletion soon.

@@ -1,12 +1,14 @@
 //! Work that writes its own data to the key of its lock.
 
 use leasehold::ErrorKind;
+use leasehold_tests::redis_only;
 
 use crate::all_kinds::support::{Fixture, for_each_kind};
 use crate::support::TIMEOUT;
 
 #[tokio::test]
 async fn release_keeps_foreign_fields_and_fails() {
+    redis_only!("reads or writes raw keys");
     for_each_kind(|mut fixture: Fixture| async move {
         let key = fixture.inspector.key("a");
         let hold = fixture.handle().acquire_free().await;
