@@ -176,6 +176,11 @@ pub(crate) trait Backend: Send + Sync + 'static {
         self.address().to_owned()
     }
 
+    /// Returns the lock's hash slot if its server is known to be part of a cluster. One script may use all keys of a slot.
+    fn hash_slot(&self, _keys: &Keys) -> Option<usize> {
+        None
+    }
+
     /// Closes all connections and stops their tasks. Later calls fail.
     async fn close(&self, timeout: Duration);
 }

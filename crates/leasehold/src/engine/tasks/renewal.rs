@@ -10,7 +10,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use tokio_util::sync::CancellationToken;
 
-use super::batches::{MIN_TIMEOUT, batches, reply_timeout};
+use super::batches::{MIN_TIMEOUT, Ticket, Unsent, reply_timeout};
 use super::share_check;
 use crate::backend::api::{BackendError, BackendErrorKind, Call, Renew, Timeout};
 use crate::base::{Keys, Moment, metrics};
@@ -33,6 +33,7 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
     // After a panic, this function starts again. The requests of the previous run were dropped, so their holds must
     // stop waiting for replies.
     context.table().abandon_renewals(context.now());
+    let unsent = Unsent::new(context.settings.command_timeout);
     // Has both renewals and claims. `left_future` and `right_future` give their futures the same type.
     let mut in_flight = FuturesUnordered::new();
     let mut share_checks = pin!(share_check::run(context));
@@ -44,8 +45,8 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
             () = stop.cancelled() => return,
             Some(rejected) = in_flight.next() => {
                 // The server has rejected these as a batch, perhaps because of only one key. Each is now sent alone.
-                for request in rejected {
-                    in_flight.push(renew(context, vec![request]).left_future());
+                for ticket in unsent.add_singly(rejected) {
+                    in_flight.push(renew(context, &unsent, ticket).left_future());
                 }
             }
             // This future never completes. It is here only to be polled.
@@ -74,8 +75,8 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
         for (record, reason) in expired {
             loss::lose(context, &record, reason);
         }
-        for batch in batches(context, renewals) {
-            in_flight.push(renew(context, batch).left_future());
+        for ticket in unsent.add(context, renewals) {
+            in_flight.push(renew(context, &unsent, ticket).left_future());
         }
         for (record, spec) in claims {
             // A claim has no requests to resend. The empty list gives it the same output type as a renewal.
@@ -86,16 +87,17 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
 
 /// Renews a batch. If the server rejects it permanently, returns its requests to be resent one by one, because a
 /// missing permission for one key fails the whole batch.
-async fn renew(context: &Context, mut batch: Vec<Renew>) -> Vec<Renew> {
+async fn renew(context: &Context, unsent: &Unsent, ticket: Ticket) -> Vec<Renew> {
     // The schedules already count this request as in flight, so they add no other while it waits.
-    let _in_flight = context.begin_request(RequestKind::Renewal, &batch[0].keys).await;
+    let _in_flight = context.begin_request(RequestKind::Renewal, &ticket.keys).await;
+    let mut batch = unsent.take(&ticket);
     let sent = context.now();
     refresh(context, &mut batch, sent);
     if batch.is_empty() {
         return Vec::new();
     }
     let owners: Vec<u64> = batch.iter().map(|request| request.owner.count).collect();
-    // `batches` has grouped the requests by their timeout.
+    // The requests of a batch have the same timeout.
     let within = reply_timeout(&batch[0], context.settings.command_timeout);
     let call = |timeout| context.backend.renew(&batch, timeout);
     let results = match await_reply(context, &batch[0].keys, &owners, sent, within, call).await {

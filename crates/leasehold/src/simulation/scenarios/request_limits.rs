@@ -1,10 +1,12 @@
 //! A client with many holds, watches or schedules bounds its requests of each kind on each server.
 
+use std::collections::BTreeSet;
 use std::iter::repeat;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use fred::util::redis_keyslot;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::time::sleep;
@@ -19,7 +21,7 @@ const LEASE: Duration = ms(9_000);
 /// The first renewal is early, because it starts the tracking of the key.
 const FIRST_RENEWAL: Duration = ms(1_000);
 
-/// A client of a cluster. Its locks have different hash tags, so each needs its own requests.
+/// A client of a cluster. Its locks have different hash slots, so each needs its own requests.
 struct Busy<'a> {
     scene: &'a Scene,
     process: Process,
@@ -57,7 +59,10 @@ impl<'a> Busy<'a> {
 }
 
 fn names(scene: &Scene, shard: usize, count: usize) -> impl Iterator<Item = String> {
-    (0..).map(|n| format!("lock{n}")).filter(move |name| scene.deployment.shard_of(name) == shard).take(count)
+    let mut slots = BTreeSet::new();
+    let on_shard =
+        (0..).map(|n| format!("lock{n}")).filter(move |name| scene.deployment.shard_of(name) == shard);
+    on_shard.filter(move |name| slots.insert(redis_keyslot(name.as_bytes()))).take(count)
 }
 
 async fn hold(client: &Client, names: impl Iterator<Item = String>) -> Vec<Guard> {
@@ -82,6 +87,26 @@ fn renewals_in_flight_are_bounded_and_waiting_is_no_failure() {
         assert_eq!(busy.tap.lock().count("renew"), 1_024);
         sleep(ms(1_500)).await;
         assert_eq!(busy.tap.lock().count("renew"), 1_100);
+        assert_never_at_risk(&guards);
+    });
+}
+
+#[test]
+fn renewals_that_wait_share_a_request_with_later_ones_of_their_hash_slot() {
+    Scene::run(Layout::Cluster, async |scene| {
+        let busy = Busy::start(&scene).await;
+        let mut guards = hold(&busy.client, names(&scene, 0, 1_024)).await;
+        let slot = redis_keyslot(guards[0].lock().as_bytes());
+        let in_slot =
+            (0..).map(|n| format!("later{n}")).filter(|name| redis_keyslot(name.as_bytes()) == slot);
+        for name in in_slot.take(3) {
+            sleep(ms(100)).await;
+            guards.extend(hold(&busy.client, [name].into_iter()).await);
+        }
+        busy.tap.lock().plans.push(("renew", Box::new(repeat(Fault::DelayReply(ms(700))))));
+        sleep(FIRST_RENEWAL + ms(1_500)).await;
+        assert_eq!(busy.tap.lock().count("renew"), 1_025);
+        sleep(LEASE).await;
         assert_never_at_risk(&guards);
     });
 }

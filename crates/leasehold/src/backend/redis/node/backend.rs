@@ -479,6 +479,10 @@ impl Backend for RedisNode {
         }
     }
 
+    fn hash_slot(&self, keys: &Keys) -> Option<usize> {
+        batch::hash_slot(&self.state, keys)
+    }
+
     fn extended(&self) -> Option<&dyn ExtendedOps> {
         Some(self)
     }

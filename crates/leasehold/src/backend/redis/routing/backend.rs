@@ -295,6 +295,10 @@ impl Backend for Router {
         self.opened(keys).map_or_else(|| self.address.clone(), |node| node.address().to_owned())
     }
 
+    fn hash_slot(&self, keys: &Keys) -> Option<usize> {
+        self.opened(keys)?.hash_slot(keys)
+    }
+
     async fn close(&self, timeout: Duration) {
         self.routes.closed.cancel();
         let nodes: Vec<_> =

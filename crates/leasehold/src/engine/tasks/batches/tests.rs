@@ -9,8 +9,10 @@ fn batch_sizes(holds: impl IntoIterator<Item = (Kind, u64)>) -> Vec<(u128, usize
         let keys = Keys::new("", "a").unwrap().of_kind(kind);
         Renew { keys, owner, lease: Duration::from_millis(lease), track: true }
     };
-    let batches = split(holds.into_iter().map(request).collect(), command_timeout, true);
-    batches.iter().map(|batch| (reply_timeout(&batch[0], command_timeout).as_millis(), batch.len())).collect()
+    let unsent = Unsent::new(command_timeout);
+    let tickets = unsent.add_by(holds.into_iter().map(request).collect(), |_| Scope::Server);
+    let batches = tickets.iter().map(|ticket| unsent.take(ticket));
+    batches.map(|batch| (reply_timeout(&batch[0], command_timeout).as_millis(), batch.len())).collect()
 }
 
 #[test]
