@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold_testkit::{Admin, keys};
+use leasehold_testkit::{Admin, Sentinel, Server, keys};
 
 use crate::measure::{Failure, Results};
 use crate::peers::{LEASEHOLD, Peer, peers};
@@ -44,4 +44,17 @@ pub(super) async fn records(admin: &mut Admin, lock: &str, lease: Duration) -> R
 /// Returns a key's remaining time to live.
 pub(super) async fn remaining(admin: &mut Admin, key: &str) -> Duration {
     Duration::from_millis(u64::try_from(admin.call(&["PTTL", key]).await.int()).unwrap_or(0))
+}
+
+/// Returns the deployment's URL for the user with all permissions, who exists on the nodes and on the Sentinels.
+pub(super) fn sentinel_url(group: &Sentinel) -> Result<String, Failure> {
+    let node = group.nodes()[0].admin_url();
+    let (login, _) = node.trim_start_matches("redis://").split_once('@').ok_or("no login")?;
+    let (user, password) = login.split_once(':').ok_or("no password")?;
+    let sentinels: Vec<_> = group.sentinels().iter().map(Server::address).collect();
+    Ok(format!(
+        "redis-sentinel://{login}@{}?sentinelServiceName={}&sentinelUsername={user}&sentinelPassword={password}",
+        sentinels.join(","),
+        Sentinel::SERVICE
+    ))
 }

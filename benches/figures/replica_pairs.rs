@@ -5,8 +5,9 @@
 
 use std::time::Duration;
 
-use leasehold_testkit::{Admin, Sentinel, Server};
+use leasehold_testkit::{Admin, Sentinel};
 
+use super::drivers::sentinel_url;
 use crate::measure::Better::Lower;
 use crate::measure::{Failure, NO_BINARY, Results, Table, format_number, info, median, until_idle};
 use crate::peers::{Driver, LEASEHOLD, Peer, peers};
@@ -28,7 +29,7 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let primary = group.primary().await;
     primary.version().clone_into(&mut results.server);
     let mut admin = primary.admin().await;
-    let url = admin_url(&group)?;
+    let url = sentinel_url(&group)?;
     let mut clients = vec![
         Client::start(LEASEHOLD.name, LEASEHOLD, &url).await?,
         Client::start(WITHOUT_WAIT, LEASEHOLD, &format!("{url}&replicas=0")).await?,
@@ -59,19 +60,6 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     results.table("replica, pair", times);
     results.table("replica, server CPU", table(&clients, "µs", |round| round.server_cpu * 1e6));
     Ok(())
-}
-
-/// Returns the deployment's URL for the user with all permissions, who exists on the nodes and on the Sentinels.
-fn admin_url(group: &Sentinel) -> Result<String, Failure> {
-    let node = group.nodes()[0].admin_url();
-    let (login, _) = node.trim_start_matches("redis://").split_once('@').ok_or("no login")?;
-    let (user, password) = login.split_once(':').ok_or("no password")?;
-    let sentinels: Vec<_> = group.sentinels().iter().map(Server::address).collect();
-    Ok(format!(
-        "redis-sentinel://{login}@{}?sentinelServiceName={}&sentinelUsername={user}&sentinelPassword={password}",
-        sentinels.join(","),
-        Sentinel::SERVICE
-    ))
 }
 
 /// The means of one round, in seconds.

@@ -16,13 +16,15 @@ const LIBRARIES: [(&str, &str); 6] = [
     ("rueidislock", "Go"),
 ];
 
-/// The rows: each label, and its column in the results on loopback. The labels avoid the project's terms, because the
-/// README does not define them.
-const FIGURES: [(&str, &str); 4] = [
-    ("Time to acquire and release a free lock", "Pair, p50"),
-    ("Time from a release until one of 7 waiting tasks has the lock", "Gap, p50"),
-    ("Acquisitions when 100 tasks share a lock and keep it for 1 ms", "Holds, 100"),
-    ("Longest wait among those 100 tasks", "Longest wait, 100"),
+/// The rows: each label, and its table and column in the results. The labels avoid the project's terms, because the README
+/// does not define them.
+const FIGURES: [(&str, &str, &str); 6] = [
+    ("Time to acquire and release a free lock", "loopback", "Pair, p50"),
+    ("Time from a release until one of 7 waiting tasks has the lock", "loopback", "Gap, p50"),
+    ("Acquisitions when 100 tasks share a lock and keep it for 1 ms", "loopback", "Holds, 100"),
+    ("Longest wait among those 100 tasks", "loopback", "Longest wait, 100"),
+    ("Failovers that gave a second holder, with one address", "failover", "One address"),
+    ("The same with Sentinel", "failover", "Sentinel"),
 ];
 
 /// Returns `readme` with the text between the markers regenerated.
@@ -33,12 +35,12 @@ pub(super) fn update(readme: &str, sections: &[Results]) -> Result<String, Failu
     let titles = LIBRARIES.map(|(library, language)| format!("{library} ({language})"));
     let mut lines =
         vec![format!("| | {} |", titles.join(" | ")), format!("|---|{}", "--:|".repeat(titles.len()))];
-    lines.extend(FIGURES.iter().filter_map(|(label, column)| row(sections, label, column)));
+    lines.extend(FIGURES.iter().filter_map(|(label, table, column)| row(sections, label, table, column)));
     Ok(format!("{before}{begin}\n{}\n\n{end}{after}", lines.join("\n")))
 }
 
-fn row(sections: &[Results], label: &str, column: &str) -> Option<String> {
-    let table = Results::find_table(sections, "loopback")?;
+fn row(sections: &[Results], label: &str, table: &str, column: &str) -> Option<String> {
+    let table = Results::find_table(sections, table)?;
     let column = table.column(column)?;
     let unit = &table.columns[column].unit;
     let cells = LIBRARIES
