@@ -96,6 +96,8 @@ impl IntoResponse for ShipError {
                 tracing::debug!("{error}");
                 return StatusCode::CONFLICT.into_response();
             }
+            // The order was shipped, although the lock was found lost afterwards.
+            Self::Lock(error) if error.is_work_finished() => StatusCode::NO_CONTENT,
             Self::Lock(error) if error.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
             _ => StatusCode::INTERNAL_SERVER_ERROR,
         };

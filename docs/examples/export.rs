@@ -12,8 +12,9 @@ use leasehold_fencing::{FencedCommand, RedisFence};
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
-/// How long a lock stays held after its holder dies. The default is 30 s; this is shorter to keep the example quick.
-const LEASE: Duration = Duration::from_secs(3);
+/// How long a lock stays held after its holder dies. It outlasts the loss of a replica. It need not outlast a failover,
+/// because the next call resumes at the checkpoint.
+const LEASE: Duration = Duration::from_secs(6);
 
 /// How long a mark is kept after its last use. It must be longer than any pause of a holder. The server needs
 /// `maxmemory-policy noeviction`, because the `volatile-*` policies evict keys that have an expiry.

@@ -61,17 +61,17 @@ pub async fn locks_by_name_exclude_rslock(url: &str) -> Result {
     let old = LockManager::new(vec![url]);
     let new = Locks { client: Client::connect(url).await?, guards: Default::default() };
     let earlier = old.lock("named", TTL).await?;
-    assert!(!new.try_lock("named", TTL).await?);
+    assert_eq!(new.try_lock("named", TTL).await?, None);
     old.unlock(&earlier).await;
 
-    assert!(new.try_lock("named", TTL).await?);
-    assert!(!new.try_lock("named", TTL).await?);
+    let id = new.try_lock("named", TTL).await?.ok_or("the lock is busy")?;
+    assert_eq!(new.try_lock("named", TTL).await?, None);
     assert!(matches!(old.lock("named", TTL).await, Err(LockError::Unavailable)));
     // Late calls of the earlier holder change nothing.
     assert!(matches!(old.extend(&earlier, TTL).await, Err(LockError::Unavailable)));
     old.unlock(&earlier).await;
-    assert!(new.unlock("named").await?);
-    assert!(!new.unlock("named").await?);
+    assert!(new.unlock(&id).await?);
+    assert!(!new.unlock(&id).await?);
     old.lock("named", TTL).await?.release().await;
     Ok(())
 }
