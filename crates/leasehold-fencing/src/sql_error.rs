@@ -31,6 +31,7 @@ impl<E: Error> FenceError<E> {
     /// #     Err(std::io::Error::other(format!("LH001 stale token (1 of 1), mark {mark}, token {token}")))
     /// # }
     /// let token = Token::new("orders:42", 7, [1; 16])?;
+    /// // This is the first statement of an open transaction.
     /// let checked = execute("SELECT fence_check($1)", &token.to_string())
     ///     .map_err(|error| FenceError::from_sql(error, &token));
     /// assert!(matches!(checked, Err(FenceError::Stale { .. })));

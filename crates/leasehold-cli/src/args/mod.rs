@@ -103,8 +103,8 @@ fn has_hand_off_with_hyphen() -> bool {
 #[command(before_help = examples(&[
     ("Run a job on one machine at a time", "leasehold run nightly-report -c './report.sh > report.csv'"),
     (
-        "Run a job at 02:00 every day, on one of the machines that run this command",
-        "leasehold cron backup '0 2 * * *' -c './dump > backup.sql'",
+        "Run a job at 02:00 UTC every day, on one of the machines that run this command",
+        "leasehold cron backup '0 2 * * *' --tz UTC -c './dump > backup.sql'",
     ),
     ("See who holds a lock and who waits for it", "leasehold show nightly-report"),
 ]))]

@@ -260,9 +260,6 @@ pub(crate) struct Jobs {
 ///
 /// Repeating this command before the attempt starts adds no other. Exits with 1 if the slot has no recorded failure, has
 /// succeeded, or is running.
-///
-/// A machine with a version that lacks this command counts the slot's attempts from 1 again. Its `cron` notices the
-/// retry only when it restarts.
 #[derive(clap::Args)]
 #[command(before_help = examples(&[
     ("Let the job backup repeat the run that has failed", "leasehold retry backup"),

@@ -42,12 +42,17 @@ use crate::token::Token;
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use axum::{Extension, Router, body::Body, http::Request, routing::post};
-/// use leasehold_fencing::{Token, http::FenceLayer};
+/// use leasehold_fencing::http::{FenceLayer, problem};
+/// use leasehold_fencing::{Memory, Token};
 /// use tower::ServiceExt;
 ///
-/// let app = Router::new()
-///     .route("/sell", post(async |Extension(token): Extension<Token>| token.to_string()))
-///     .layer(FenceLayer::new("orders"));
+/// // The token's resource selects the order, and the store rejects a stale token.
+/// let orders = Memory::<String>::new();
+/// let sell = move |Extension(token): Extension<Token>| async move {
+///     let sold = orders.claim(&token).and_then(|order| order.update(|state| *state = Some("sold".to_owned())));
+///     sold.map_err(|error| problem(&error))
+/// };
+/// let app = Router::new().route("/sell", post(sell)).layer(FenceLayer::new("orders"));
 ///
 /// let without_token = Request::post("/sell").body(Body::empty())?;
 /// assert_eq!(app.oneshot(without_token).await?.status(), 428);

@@ -10,7 +10,7 @@ use crate::malformed::MalformedToken;
 /// # use leasehold_fencing::*;
 /// # async fn run(issuer: Issuer)
 /// # -> Result<(), Box<dyn std::error::Error>> {
-/// match issuer.issue("reports", [1; 16]).await {
+/// match issuer.issue("reports", uuid::Uuid::new_v4().into_bytes()).await {
 ///     Ok(token) => println!("issued {token}"),
 ///     Err(IssueError::Server(error)) => eprintln!("try again: {error}"),
 ///     Err(error) => return Err(error.into()),

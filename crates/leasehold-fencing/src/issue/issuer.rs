@@ -47,10 +47,11 @@ const KEEP_COUNTERS: Duration = Duration::from_secs(60);
 /// # async fn run()
 /// # -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::Issuer;
+/// use uuid::Uuid;
 ///
 /// let issuer = Issuer::connect_url("redis://127.0.0.1").await?;
-/// let first = issuer.issue("reports", [1; 16]).await?;
-/// let second = issuer.issue("reports", [2; 16]).await?;
+/// let first = issuer.issue("reports", Uuid::new_v4().into_bytes()).await?;
+/// let second = issuer.issue("reports", Uuid::new_v4().into_bytes()).await?;
 /// assert!(second > first);
 /// # Ok(()) }
 /// ```
@@ -120,7 +121,8 @@ impl Issuer {
     /// # async fn run()
     /// # -> Result<(), Box<dyn std::error::Error>> {
     /// let issuer = Issuer::connect_url("redis://127.0.0.1").await?.plain();
-    /// assert_eq!(issuer.issue("new-resource", [1; 16]).await?.sequence(), 1);
+    /// let token = issuer.issue("new-resource", uuid::Uuid::new_v4().into_bytes()).await?;
+    /// assert_eq!(token.sequence(), 1);
     /// # Ok(()) }
     /// ```
     #[must_use]
@@ -227,7 +229,8 @@ impl Issuer {
     /// # async fn run(issuer: Issuer, mark: Mark)
     /// # -> Result<(), Box<dyn std::error::Error>> {
     /// issuer.raise("reports", mark.sequence()).await?;
-    /// assert!(issuer.issue("reports", [1; 16]).await?.sequence() > mark.sequence());
+    /// let token = issuer.issue("reports", uuid::Uuid::new_v4().into_bytes()).await?;
+    /// assert!(token.sequence() > mark.sequence());
     /// # Ok(()) }
     /// ```
     pub async fn raise(&self, resource: &str, at_least: u64) -> Result<u64, IssueError> {

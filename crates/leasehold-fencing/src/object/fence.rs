@@ -77,8 +77,8 @@ use crate::token::Token;
 /// A stale holder that puts without a pause can win every race against a claim. If the previous holder has
 /// made eight puts or more, a claim therefore watches the object with up to four HEAD requests. If the object
 /// is still changing, the claim announces itself in the temporary object `<path>.leasehold-claim`. A holder
-/// reads that object before every eighth put, and fails with `Stale` if a newer token is waiting. Holders on an older
-/// release of this crate do not read it. If nothing stops the stale holder, the claim fails after 64 conflicts.
+/// reads that object before every eighth put, and fails with `Stale` if a newer token is waiting.
+/// If nothing stops the stale holder, the claim fails after 64 conflicts.
 ///
 /// # Maintenance
 ///

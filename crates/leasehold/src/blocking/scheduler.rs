@@ -24,12 +24,13 @@ impl Lock {
 /// use leasehold::blocking::Client;
 /// use leasehold::{CancellationToken, Schedule, Slot};
 ///
-/// # fn write_report(_: &str) -> std::io::Result<()> { Ok(()) }
+/// # fn write_report(_: &str, _: leasehold::Token) -> std::io::Result<()> { Ok(()) }
 /// # fn main() -> Result<(), leasehold::Error> {
 /// let nightly = Slot::cron(Schedule::new("0 2 * * *", "Europe/Berlin")?);
-/// let scheduler = Client::connect("redis://127.0.0.1")?.lock("lock:report")?.scheduler(nightly)?;
+/// let lock = Client::connect("redis://127.0.0.1")?.lock("lock:report")?;
+/// let scheduler = lock.max_hold(std::time::Duration::from_secs(3600))?.scheduler(nightly)?;
 /// let shutdown = CancellationToken::new();
-/// scheduler.run(&shutdown, |_held, attempt| write_report(&attempt.slot()))?;
+/// scheduler.run(&shutdown, |held, attempt| write_report(&attempt.slot(), held.token()))?;
 /// # Ok(()) }
 /// ```
 #[derive(Debug, Clone)]

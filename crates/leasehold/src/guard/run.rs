@@ -59,7 +59,7 @@ impl Guard {
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let client = leasehold::memory::Store::new().client();
-    /// let writer = client.rw_lock("schema")?.write().await?;
+    /// let writer = client.rw_lock("lock:schema")?.write().await?;
     /// writer.run(migrate).await?.into_result()?;
     /// # Ok(()) }
     /// ```
@@ -90,7 +90,7 @@ impl Guard {
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let client = leasehold::memory::Store::new().client();
-    /// let writer = client.rw_lock("schema")?.write().await?;
+    /// let writer = client.rw_lock("lock:schema")?.write().await?;
     /// writer.run_spawned(migrate).await?.into_result()?;
     /// # Ok(()) }
     /// ```

@@ -21,14 +21,21 @@ impl Held {
     /// as failed, and [`Election::run`](crate::Election::run) campaigns again.
     ///
     /// ```
-    /// # async fn import_batch() {}
+    /// # async fn import_batch(_: u32) {}
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
     /// # async fn main() -> Result<(), leasehold::Error> {
     /// # let client = leasehold::memory::Store::new().client();
     /// # let guard = client.lock("import")?.acquire().await?;
-    /// tokio::select! {
-    ///     result = guard.timeout(import_batch()) => result?,
-    ///     reason = guard.stop_requested() => println!("cleaning up: {reason:?}"),
+    /// for batch in 0..3 {
+    ///     guard.timeout(import_batch(batch)).await?;
+    ///     // A request interrupts only the pause, so no write is in flight at the release.
+    ///     tokio::select! {
+    ///         () = tokio::time::sleep(std::time::Duration::from_secs(1)) => {}
+    ///         reason = guard.stop_requested() => {
+    ///             println!("stopping: {reason:?}");
+    ///             break;
+    ///         }
+    ///     }
     /// }
     /// guard.release().await?.into_result()?;
     /// # Ok(()) }

@@ -39,8 +39,8 @@ impl Lock {
     /// it returns `Ok`. [`Ran::record`] is then an error of the kind [`ErrorKind::Stopped`].
     ///
     /// **The work can still succeed twice:** if the process crashes or loses the lock between the work and its record,
-    /// or if a failover or eviction loses the record. [Replica acknowledgement](crate::Ack) also covers
-    /// the record. Where a repetition would do harm, make the work idempotent.
+    /// or if the server loses the record. A failover keeps the record under the [same conditions](crate::Ack) as a
+    /// hold. Where a repetition would do harm, make the work idempotent.
     ///
     /// [`max_wait`](Self::max_wait) limits the time until the lock is held. A caller that fails with [`ErrorKind::Busy`]
     /// does not take over if the holder then fails. If the [delay](Slot::retry_after) after a failure would outlast the

@@ -137,7 +137,7 @@ pub enum SlotState {
 /// let leasehold::SlotState::Open(open) = lock.check_slot(&slot).await? else { return Ok(()) };
 /// let guard = lock.acquire().await?;
 /// if let leasehold::Start::Attempt(attempt) = open.start(&guard).await? {
-///     match write_report().await {
+///     match guard.timeout(write_report()).await? {
 ///         Ok(()) => println!("{}", open.record_success(&guard).await?),
 ///         Err(error) => open.record_failure(&attempt, &error.to_string(), None).await?,
 ///     }

@@ -102,7 +102,8 @@ impl Lock {
 /// use leasehold::{Schedule, Slot};
 ///
 /// let nightly = Slot::cron(Schedule::new("0 2 * * *", "Europe/Berlin")?);
-/// let scheduler = client.lock("lock:report")?.scheduler(nightly)?;
+/// let lock = client.lock("lock:report")?.max_hold(std::time::Duration::from_secs(3600))?;
+/// let scheduler = lock.scheduler(nightly)?;
 /// scheduler.run(shutdown, |held, attempt| async move { write_report(&attempt.slot(), held.token()).await }).await?;
 /// # Ok(()) }
 /// ```
@@ -162,7 +163,8 @@ impl Scheduler {
     /// # Cancel safety
     ///
     /// Cancelling drops `work`, cancels its [`cancellation_token`](Held::cancellation_token), and releases the lock in
-    /// the background. An attempt that has started counts as failed, so prefer `shutdown`.
+    /// the background, without the delay of [`Lock::run`]. A write that is in flight can arrive after the next holder has
+    /// started. An attempt that has started counts as failed, so prefer `shutdown`.
     pub async fn run<E, F, W>(mut self, shutdown: impl Future, mut work: F) -> Result<(), Error>
     where
         E: Display,

@@ -31,9 +31,9 @@ const MAX_LOCKS: usize = 1_000;
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), leasehold::Error> {
 /// # let client = leasehold::memory::Store::new().client();
-/// let accounts = client.all(["account:1", "account:2"])?;
+/// let accounts = client.all(["lock:account:1", "lock:account:2"])?;
 /// let both = accounts.acquire().await?;
-/// println!("{:?}", both.token("account:1")); // each lock has its own token
+/// println!("{:?}", both.token("lock:account:1")); // each lock has its own token
 /// both.release().await?.into_result()?;
 /// # Ok(()) }
 /// ```

@@ -74,8 +74,8 @@ pub(super) use shared_options;
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let client = leasehold::memory::Store::new().client();
-/// let report = for_batch_job(client.lock("report")?)?;
-/// let scrapers = for_batch_job(client.semaphore("scrapers", 10)?)?;
+/// let report = for_batch_job(client.lock("lock:report")?)?;
+/// let scrapers = for_batch_job(client.semaphore("lock:scrapers", 10)?)?;
 /// # Ok(()) }
 /// ```
 pub trait HoldOptions: MapLocks {
