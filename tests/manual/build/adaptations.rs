@@ -76,7 +76,11 @@ pub(crate) const ADAPTATIONS: &[Adaptation] = &[
         ],
     },
     Adaptation { name: "Blocking", source: "docs/primitives.md", replacements: &[REDIS] },
-    Adaptation { name: "RedissonOrders", source: "docs/redisson.md", replacements: &[REDIS, POSTGRES, MAX_HOLD] },
+    Adaptation {
+        name: "RedissonOrders",
+        source: "docs/redisson.md",
+        replacements: &[REDIS, POSTGRES, MAX_HOLD],
+    },
     Adaptation {
         name: "RedissonReport",
         source: "docs/redisson.md",

@@ -9,8 +9,7 @@ use crate::spawn::WRAPPER;
 
 /// The pages whose `ignore` examples need other dependencies. `tests/libraries` and `tests/switching` compile them,
 /// except for the [`container_tests`].
-const PAGES_WITH_OWN_CHECK: [&str; 7] = [
-    "docs/fencing.md",
+const PAGES_WITH_OWN_CHECK: [&str; 6] = [
     "docs/reference/actix-web.md",
     "docs/reference/monitoring.md",
     "docs/reference/sql.md",

@@ -59,3 +59,14 @@ async fn stored_nested_attempts_count_for_their_slots_and_not_for_the_job() {
     let Once::Ran(ran) = retried else { panic!("the work did not run: {retried:?}") };
     assert_eq!(ran.record.unwrap().attempt(), 2);
 }
+
+#[tokio::test]
+async fn a_stored_success_has_its_tag() {
+    let server = Server::dedicated().await;
+    let tagged = success("slot=sent").replace('|', " a2 w18446744073709551615|");
+    write(&server, &["SET", "{t:report}:fence:slot=sent", &tagged]).await;
+    let lock = client(&server).await.lock("report").unwrap();
+    let sent = lock.check_slot(&Slot::named("sent", leasehold_tests::WEEK).unwrap()).await.unwrap();
+    let SlotState::Closed(success) = sent else { panic!("the slot is not closed: {sent:?}") };
+    assert_eq!((success.attempt(), success.tag()), (2, Some(u64::MAX)));
+}

@@ -3,11 +3,11 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use leasehold::{Client, HandOff, Holder, Outcome, QuorumClient};
-use leasehold_testkit::Server;
+use leasehold_testkit::{Server, eventually};
 use leasehold_tests::{COMMAND_TIMEOUT, Limited, acquire_free, client, client_builder};
 
 use super::{get, write};
-use crate::support::finish;
+use crate::support::{TIMEOUT, finish};
 
 const OWNER: &str = "0ed49001-0b81-8a99-abac-8399aad92eb4:7";
 
@@ -113,6 +113,23 @@ async fn a_stored_latch_stays_closed_until_its_count_is_zero() {
     assert_eq!(latch.count().await.unwrap(), 1);
     assert_eq!(latch.count_down().await.unwrap(), 0);
     finish("the wait", latch.wait()).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_stored_opening_of_a_latch_lets_its_waiter_pass() {
+    let server = Server::dedicated().await;
+    let latch = client(&server).await.latch("ready").unwrap();
+    latch.try_close(1).await.unwrap().unwrap();
+    let open = async {
+        let mut admin = server.admin().await;
+        let is_queued = async || admin.call(&["ZCARD", "{t:ready}:queue"]).await.int() == 1;
+        eventually("the waiter is queued", TIMEOUT, is_queued).await;
+        write(&server, &["HSET", "{t:ready}:waiters", "opened", "4102444800000000"]).await;
+        write(&server, &["DEL", "t:ready"]).await;
+        // No message is sent, so the waiter must recheck.
+        write(&server, &["CLIENT", "KILL", "TYPE", "pubsub"]).await;
+    };
+    tokio::join!(finish("the wait", latch.wait()), open).0.unwrap();
 }
 
 /// Stores `count` in the counters of a lock and a semaphore, and checks that the next token of each follows it.

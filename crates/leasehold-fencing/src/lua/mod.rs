@@ -38,12 +38,13 @@
 /// use redis::Script;
 /// use redis::aio::MultiplexedConnection;
 ///
-/// async fn sell_one(redis: &mut MultiplexedConnection, token: &Token) -> redis::RedisResult<()> {
-///     let (keys, token) = (["mark:{42}", "stock:{42}"], token.to_string());
-///     let quantity: i64 =
+/// async fn record_bid(redis: &mut MultiplexedConnection, token: &Token, bid: i64) -> redis::RedisResult<()> {
+///     let (keys, token) = (["mark:{42}", "highest-bid:{42}"], token.to_string());
+///     let stored: Option<i64> =
 ///         Script::new(lua::CLAIM).key(&keys).arg(&token).arg("GET").arg(keys[1]).invoke_async(redis).await?;
+///     let highest = stored.map_or(bid, |stored| stored.max(bid));
 ///     // If a newer holder has claimed since, this fails, and `code()` of the error is `Some("STALE")`.
-///     Script::new(lua::CALL).key(&keys).arg(&token).arg("SET").arg(keys[1]).arg(quantity - 1).invoke_async(redis).await
+///     Script::new(lua::CALL).key(&keys).arg(&token).arg("SET").arg(keys[1]).arg(highest).invoke_async(redis).await
 /// }
 /// ```
 pub const CLAIM: &str = concat!(

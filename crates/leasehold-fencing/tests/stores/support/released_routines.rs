@@ -40,8 +40,19 @@ pub(crate) const V0_7: Release = Release {
     ],
 };
 
+/// Version 4 of both routines.
+const V0_14: Release = Release {
+    version: "0.14.0",
+    routine_version: 4,
+    postgres: include_str!("released/0.14.0/postgres_fence_check.sql"),
+    mysql: &[
+        include_str!("released/0.14.0/mysql_fence_check.sql"),
+        include_str!("released/0.14.0/mysql_fence_prune.sql"),
+    ],
+};
+
 /// Each release that changed a routine, oldest first. Entries are only ever added.
-pub(crate) const RELEASES: &[Release] = &[V0_5, V0_6, V0_7];
+pub(crate) const RELEASES: &[Release] = &[V0_5, V0_6, V0_7, V0_14];
 
 pub(crate) trait ReleasedRoutines {
     /// Replaces the installed routines with those of `release`.
@@ -87,6 +98,10 @@ fn released_routines_are_intact() {
         "a0c6af894d64d70df492a4824c69ead06a9221e5",
         "14de921bc1f7bd6274797ef810ab9269f4a5f0be",
         "95ac09994027ed44ad1305796b5e2315077241af",
+        // 0.14.0
+        "7f1b4ca9d0570a88dca9b4526114800818d1e293",
+        "deee3cd5edec77f7380c78974e71fc2e5ea86a60",
+        "8baeac83dadeb33354e8356a2c6172c6e04f9bb4",
     ];
     assert_eq!(digests, expected);
 }
