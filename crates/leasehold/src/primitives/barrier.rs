@@ -9,9 +9,8 @@ use crate::types::{Error, Refused};
 /// A distributed barrier, which releases all parties together once they have all reached it. It can then be reused.
 /// Created by [`Client::barrier`](crate::Client::barrier). Cheap to clone.
 ///
-/// Use at most 1,000 parties if the clients poll instead of receiving push messages, or if the server is short of CPU
-/// time. Each request that a party repeats after the barrier has opened reads the whole group, so the server's work can then
-/// grow with the square of the group's size.
+/// Use at most 1,000 parties if the clients poll instead of receiving push messages. The server's work for one group can then
+/// grow with the square of its size.
 ///
 /// A barrier does not wait for replicas. If a failover loses the release of a group, a party that has already left
 /// counts once more, so the next group passes with too few parties.

@@ -32,9 +32,9 @@ local function read_missed_grants(ctx, request, stored, has_record)
     grants, passed = read_mailbox(ctx, request, stored.mailbox, has_record)
   end
   if stored.barrier_mark then
-    -- This owner has passed the barrier, but its client missed the message. Report the client's other owners too.
-    --@include list_passed_owners
-    grants, passed = grants .. list_passed_owners(ctx, request.owner), true
+    -- This owner has passed the barrier, but its client missed the message. The client then repeats the requests of its
+    -- other parties. Finding their marks here would read the whole hash, which would slow a server that is already late.
+    passed = true
     require_writable(ctx.name)
   end
   return grants, passed

@@ -101,20 +101,6 @@ local function read_mailbox(ctx, request, mailbox, has_record)
   return table.concat(grants, ' '), passed
 end
 
--- Lists the calling client's owners that have passed a barrier, except the owner `except`. Each grant in the list is
--- preceded by a space.
-local function list_passed_owners(ctx, except)
-  local readable = may_read_waiters(ctx, redis.call('HLEN', ctx.waiters), redis.call('ZCARD', ctx.queue))
-  local all, grants = readable and redis.call('HGETALL', ctx.waiters) or {}, {}
-  for i = 1, #all, 2 do
-    local owner = string.match(all[i], '^o:(.*)$')
-    if owner and owner ~= except and belongs_to(owner, ctx.client) then
-      grants[#grants + 1] = ' ' .. format_grant(owner, 0, 1000)
-    end
-  end
-  return table.concat(grants)
-end
-
 -- Sends one message to each subscribed client that was served. Returns a channel that was denied, or nil.
 local function publish_grants(ctx, outcome)
   if not outcome.failed and #outcome.served == 0 then

@@ -323,6 +323,18 @@ async fn barrier_requests_take_bounded_work() {
     .await;
 }
 
+#[tokio::test]
+async fn repeated_request_of_a_party_that_has_passed_takes_bounded_work() {
+    assert_bounded(Kind::Barrier, async |client, _, size| {
+        let share = permits(0, size + 1);
+        client.wait(0..=size, share).await;
+        // The last arrival has served 64 waiters. Each of these serves 64 more.
+        client.release(10_000..=10_000 + size / 64, "own").await.replied("not");
+        vec![("repeated wait", client.wait(0..=0, share).await.replied("held"))]
+    })
+    .await;
+}
+
 /// Of 2,000 callers with a time limit, 250 get a permit and release it, and the others wait and withdraw.
 #[tokio::test]
 async fn rush_on_250_permits_takes_no_more_work_than_on_one() {

@@ -135,15 +135,15 @@ async fn released_party_does_not_queue_again() {
     let mut one = Client::new(&server).await;
     let mut other = Client::new(&server).await;
     one.ensure_subscribed().await;
-    let (first, ticket) = one.enqueue_share(&keys, parties).await;
-    let (second, _) = one.enqueue_share(&keys, parties).await;
+    let first = one.enqueue_share(&keys, parties).await;
+    let second = one.enqueue_share(&keys, parties).await;
     let last = other.new_owner();
     for _ in 0..2 {
         expect_held(&other.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap());
     }
-    let again = one.acquire_share(&keys, first, parties, Mode::Wait(Some(ticket))).await.unwrap();
-    expect_held(&again);
-    assert_eq!(owners(&again.grants), [second], "the lost message covered both waiters");
+    for (owner, ticket) in [first, second] {
+        expect_held(&one.acquire_share(&keys, owner, parties, Mode::Wait(Some(ticket))).await.unwrap());
+    }
     let next = one.new_owner();
     let next = one.acquire_share(&keys, next, parties, Mode::Wait(None)).await.unwrap();
     assert!(matches!(next.body, AcquireReply::Queued { position: 0, .. }), "{:?}", next.body);
