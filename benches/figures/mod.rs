@@ -59,7 +59,7 @@ pub(crate) const BENCHMARKS: [Benchmark; 15] = [
     Benchmark::new("peers_delayed", 310, |results| Box::pin(peers::delayed(results))).installing(),
     Benchmark::new("peers_loopback", 280, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
-    Benchmark::new("failover", 150, |results| Box::pin(failover::measure(results))).beside(&failover::PEERS),
+    Benchmark::new("failover", 160, |results| Box::pin(failover::measure(results))).beside(&failover::PEERS),
     Benchmark::new("overload", 60, |results| Box::pin(overload::measure(results))).beside(&overload::PEERS),
     Benchmark::new("arrivals", 45, |results| Box::pin(arrivals::measure(results))).beside(&arrivals::PEERS),
     Benchmark::new("fleets", 120, |results| Box::pin(fleets::measure(results))).beside(&fleets::PEERS),
