@@ -16,6 +16,7 @@
 //!
 //! - less than half of the claim time is left, or the claim would have less than three round trips;
 //! - it has no anchor from that process since messages were last missed, or the message's origin is uncertain;
+//! - the grant may be from an earlier server process, such as a primary that has been replaced;
 //! - the timestamps show a clock step, or a larger token has been seen;
 //! - the hold is fixed, shared or on a quorum, uses `confirm_first`, or needs acknowledgement;
 //! - the server is a proxy or a cluster. A shard channel names no process, and a demoted primary also delivers the
@@ -61,10 +62,15 @@ pub(crate) struct GrantedLease {
 }
 
 impl GrantedLease {
+    /// Returns when the grant's message arrived, or when the request that reported it was sent.
+    pub(crate) fn start(&self) -> Moment {
+        let (GrantSource::Push { arrived: start, .. } | GrantSource::Reply { sent: start }) = self.source;
+        start
+    }
+
     /// Estimates when the grant expires if it is not claimed.
     pub(crate) fn expires(&self) -> Moment {
-        let (GrantSource::Push { arrived: start, .. } | GrantSource::Reply { sent: start }) = self.source;
-        start + self.remaining
+        self.start() + self.remaining
     }
 }
 

@@ -29,6 +29,8 @@ pub(crate) struct ShardStatus {
     /// The server process that replies now, or an earlier one. `None` if it is unknown or there are several, or if
     /// the client may not get a new hold now; a grant must then be claimed before it is used.
     pub(crate) run_id: Option<RunId>,
+    /// Since when requests have gone to that process.
+    pub(crate) run_id_since: Moment,
     /// The server has just restarted, so acquisitions are paused.
     pub(crate) has_restarted: bool,
     /// How many replicas must acknowledge a hold. `None` if the client knows of none that it should wait for.

@@ -284,6 +284,7 @@ impl Backend for Quorum {
             delivery,
             tracks_changes: false,
             run_id: None,
+            run_id_since: Moment::default(),
             has_restarted: false,
             replicas: None,
             is_ack_overdue: false,

@@ -67,6 +67,8 @@ struct State {
     was_connected: bool,
     /// The server process that requests go to, if it is known.
     run_id: Option<RunId>,
+    /// When `run_id` last changed.
+    run_id_since: Moment,
     single_process: bool,
     /// Why the last attempt failed, unless one has succeeded since.
     failure: Option<BackendError>,
@@ -159,6 +161,10 @@ impl Links {
         self.state.lock().run_id
     }
 
+    pub(crate) fn run_id_since(&self) -> Moment {
+        self.state.lock().run_id_since
+    }
+
     /// Whether the server has identified itself as one standalone process.
     pub(crate) fn is_single_process(&self) -> bool {
         self.state.lock().single_process
@@ -189,7 +195,10 @@ impl Links {
         let disagree = state.session(link.other()).is_some_and(|other| other.run_id() != session.run_id());
         if !(was_superseded && link == Link::Foreground && disagree) {
             state.single_process = session.identity.as_ref().is_some_and(|identity| identity.standalone);
-            state.run_id = session.run_id();
+            if state.run_id != session.run_id() {
+                state.run_id = session.run_id();
+                state.run_id_since = self.clock.now();
+            }
         }
         // A server without an identity may be another one after any reconnect.
         let may_differ = session.run_id().is_none() && state.sessions[link as usize].is_some();

@@ -469,6 +469,7 @@ impl Backend for RedisNode {
             // Without it, a grant is claimed before use. A virtual node hides which process wrote the grant, and
             // only the claim waits for the replicas and at the gate.
             run_id: server.filter(|_| is_standalone && needs_no_ack && gate::check(&self.state).is_ok()),
+            run_id_since: links.run_id_since(),
             has_restarted: self.state.restart.is_paused(),
             replicas: count.filter(|count| *count > 0 || replicas.is_replicated(server)),
             is_ack_overdue: replicas.is_overdue(),

@@ -3,7 +3,7 @@
 use tracing::debug;
 
 use super::acquisition::{Accepted, Acquisition, NewHold, NextRequest};
-use crate::backend::api::{Backend, BackendError, BackendErrorKind, Ownership};
+use crate::backend::api::{BackendError, BackendErrorKind, Ownership, ShardStatus};
 use crate::base::{Kind, Moment};
 use crate::engine::state::Spec;
 use crate::engine::state::waitlist::{FullLease, Win};
@@ -33,12 +33,15 @@ pub(super) async fn accept_win(acquisition: &mut Acquisition<'_>, win: Win) -> R
 
 /// Whether a hold may start before it is claimed. A shared hold may not, because replies do not name a previous
 /// holder to use as an anchor. A fixed hold may not, because its end must be known when it starts.
-fn may_start_early(spec: &Spec, backend: &dyn Backend) -> bool {
+fn may_start_early(spec: &Spec, grant: &GrantedLease, shard: &ShardStatus) -> bool {
     let is_renewed_lock = spec.keys.kind() == Kind::Lock && spec.lease_kind == lease::LeaseKind::Renewed;
+    // A failover can come between a grant and its caller. The new primary may lack the grant, and usually has no replica
+    // to wait for yet.
+    let is_from_current_process = grant.start() >= shard.run_id_since;
     // With `confirm_first`, the caller has asked for the claim to come first. An anchor is valid only for the clock of
     // one server process, which `run_id` identifies. It is `None` if that process is unknown or there are several. It
     // is also `None` if replicas must acknowledge holds, because only a claim waits for them.
-    is_renewed_lock && !spec.confirm_first && backend.status(&spec.keys).run_id.is_some()
+    is_renewed_lock && !spec.confirm_first && shard.run_id.is_some() && is_from_current_process
 }
 
 /// Returns the deadline of a hold that starts early, and when to send its claim. Returns `None` if the caller must
@@ -47,7 +50,8 @@ fn early_start(
     &Acquisition { context, spec, .. }: &Acquisition<'_>,
     grant: &GrantedLease,
 ) -> Option<EarlyStart> {
-    if !may_start_early(spec, &*context.backend) {
+    let shard = context.backend.status(&spec.keys);
+    if !may_start_early(spec, grant, &shard) {
         return None;
     }
     let now = context.now();
@@ -57,8 +61,7 @@ fn early_start(
     let start = context.table().waitlist.early_start(spec, grant, now, margin)?;
     // The claim's reply must arrive before the deadline, or the work would start only to be stopped. It needs one round
     // trip, and the other two are a margin.
-    let round_trip = context.backend.status(&spec.keys).round_trip;
-    (start.deadline.since(start.claim_at.max(now)) > round_trip * 3).then_some(start)
+    (start.deadline.since(start.claim_at.max(now)) > shard.round_trip * 3).then_some(start)
 }
 
 /// Claims a grant, and retries temporary failures until the grant `expires`.

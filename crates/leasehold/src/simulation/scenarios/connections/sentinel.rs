@@ -117,3 +117,24 @@ fn a_hold_survives_a_killed_primary() {
         release(guard).await;
     });
 }
+
+/// The new primary has no replica, so its own grants can be used before their claims.
+#[test]
+fn a_grant_of_the_old_primary_starts_no_hold_after_a_failover() {
+    Fixture::run(Sentinel, async |f| {
+        let client = f.connect(f.builder().lease(LONG)).await;
+        let lock = client.lock("a").unwrap();
+        let guard = hold(&lock).await;
+        let mut waiter = Box::pin(lock.acquire());
+        assert_pending(MOMENT * 3, &mut waiter).await;
+        // The reply to the release has the grant, which the replica never receives. The waiter is not polled meanwhile.
+        f.world.network().machines[1].replication_delay = LONG;
+        release(guard).await;
+        f.kill(0);
+        f.world.network().set_primary(1, None);
+        report(&f, 2..5, 1, 1);
+        release(client.lock("b").unwrap().acquire().await.unwrap()).await;
+        let guard = waiter.await.unwrap();
+        guard.confirm().await.expect("the new primary has the hold");
+    });
+}
