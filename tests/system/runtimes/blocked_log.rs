@@ -1,4 +1,4 @@
-//! A program logs to a pipe that nobody reads, so every thread that logs is blocked.
+//! A program logs to a pipe that is never read, so every thread that logs is blocked.
 
 use std::future::pending;
 use std::process::Stdio;

@@ -45,7 +45,7 @@ fn program() {
             }
         }),
         "dropped-work" => runtime.block_on(async {
-            // This hold outlives the runtime, and its key expires by itself.
+            // This hold outlives the runtime, so its key has to expire.
             let other = client.lock("other").unwrap().renewed(Duration::from_secs(3)).unwrap();
             std::mem::forget(acquire_free(&other).await);
             for name in ["a", "b", "c", "d"] {
