@@ -13,6 +13,10 @@ impl Waitlist {
     /// The check reads every owner, which would make the tests of long queues quadratic. A large table is therefore
     /// checked once in as many transitions as it has owners.
     pub(crate) fn check_invariants(&self) {
+        // Destructors make transitions too. A second panic would abort the process, and hide the results of all tests.
+        if std::thread::panicking() {
+            return;
+        }
         let transitions = self.unchecked_transitions.take() + 1;
         if self.owners.len() > SMALL_TABLE.max(transitions) {
             self.unchecked_transitions.set(transitions);
