@@ -19,6 +19,7 @@ pub struct Change {
 #[derive(Debug, Default)]
 pub(crate) struct Replication {
     pub(crate) is_replica: bool,
+    /// Starts at 1, because the offset of a real primary also grows with its pings.
     pub(crate) offset: u64,
     pub(crate) unsent: Vec<Change>,
     /// The offset that each connected replica has acknowledged, by its `host:port`.

@@ -36,6 +36,8 @@ pub struct Server {
     recording: Option<Vec<Step>>,
     /// The commands that get `NOPERM`.
     denied: &'static [&'static str],
+    /// A command, and the error that it gets.
+    failure: Option<(&'static str, &'static str)>,
     /// `WAIT` covers the writes before the client's last command of any kind, as up to Redis 7.0.
     pub(crate) wait_covers_reads: bool,
 }
@@ -53,15 +55,15 @@ impl Server {
             mode,
             now: 0,
             started: 0,
-            default_info: String::new(),
+            memory_info: String::new(),
             is_full: false,
             is_loading: false,
             keys: Keyspace::default(),
             connections: Connections::default(),
-            replication: Replication::default(),
+            replication: Replication { offset: 1, ..Replication::default() },
         };
         let scripts = Scripts::new().unwrap_or_else(|error| panic!("cannot start Lua: {error}"));
-        Self { state, scripts, recording: None, denied: &[], wait_covers_reads: false }
+        Self { state, scripts, recording: None, denied: &[], failure: None, wait_covers_reads: false }
     }
 
     /// Starts to record the time, the connections and the requests, as a program for
@@ -157,9 +159,9 @@ impl Server {
         self.state.started = self.state.now;
     }
 
-    /// Sets the reply to `INFO` and `INFO memory`, which is otherwise empty. The model itself evicts nothing.
+    /// Sets the reply to `INFO memory`, which is otherwise empty, and is a part of `INFO`. The model itself evicts nothing.
     pub fn set_memory_info(&mut self, text: &str) {
-        text.clone_into(&mut self.state.default_info);
+        text.clone_into(&mut self.state.memory_info);
     }
 
     /// Sets whether the server is loading its data, and refuses most commands with `LOADING`.
@@ -170,6 +172,11 @@ impl Server {
     /// Sets the commands that clients may not run. Their names must be in upper case.
     pub fn set_denied(&mut self, commands: &'static [&'static str]) {
         self.denied = commands;
+    }
+
+    /// Makes a command, whose name must be in upper case, fail with an error of a proxy. `None` ends that.
+    pub fn set_failure(&mut self, failure: Option<(&'static str, &'static str)>) {
+        self.failure = failure;
     }
 
     /// Replaces the text of `INFO replication`, as a hosted service that hides its replicas does. `None` restores it.
@@ -307,6 +314,9 @@ impl Server {
 
     /// Returns `None` if the command has sent its own replies, or blocks.
     fn execute(&mut self, caller: Caller, name: &str, arguments: &[Bytes]) -> Outcome<Option<Reply>> {
+        if let Some((_, error)) = self.failure.filter(|(command, _)| *command == name) {
+            return Err(error.into());
+        }
         let state = &mut self.state;
         let Some(connection) = state.connections.open.get_mut(&caller.id) else { return Ok(None) };
         let unknown = || format!("ERR unknown command '{name}', with args beginning with: ");

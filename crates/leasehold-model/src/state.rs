@@ -30,8 +30,8 @@ pub(crate) struct State {
     pub(crate) now: i64,
     /// When the process started, in the same unit.
     pub(crate) started: i64,
-    /// The reply to `INFO` without a section, and to `INFO memory`.
-    pub(crate) default_info: String,
+    /// The reply to `INFO memory`, which also ends the reply to `INFO`.
+    pub(crate) memory_info: String,
     pub(crate) is_full: bool,
     pub(crate) is_loading: bool,
     pub(crate) keys: Keyspace,
@@ -109,7 +109,7 @@ impl State {
             ("TIME", []) => Reply::Array(
                 [self.now / 1_000_000, self.now % 1_000_000].map(|part| bulk(part.to_string())).into(),
             ),
-            ("INFO", []) => bulk(&self.default_info),
+            ("INFO", []) => bulk(["SERVER", "REPLICATION", "MEMORY"].map(|name| self.info(name)).concat()),
             ("INFO", [section]) => bulk(self.info(&upper(section))),
             ("PUBLISH", [channel, message]) => {
                 count(self.connections.publish(Channels::Global, channel, message))
@@ -135,7 +135,7 @@ impl State {
         match section {
             "SERVER" => self.server_info(),
             "REPLICATION" => self.replication.info(),
-            "MEMORY" => self.default_info.clone(),
+            "MEMORY" => self.memory_info.clone(),
             _ => String::new(),
         }
     }

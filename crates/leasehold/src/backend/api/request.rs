@@ -146,10 +146,6 @@ impl Renew {
     pub(crate) fn without_extension(keys: &Keys, owner: OwnerId) -> Self {
         Self { keys: keys.clone(), owner, lease: Self::NO_EXTENSION, track: false }
     }
-
-    pub(crate) fn extends(&self) -> bool {
-        self.lease != Self::NO_EXTENSION
-    }
 }
 
 #[derive(Debug, Clone, Copy)]

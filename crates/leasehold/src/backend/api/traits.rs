@@ -143,6 +143,9 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// Receives the lease of a hold that will be renewed, to warn if a failover would outlast it.
     fn note_renewed_lease(&self, _lease: Duration) {}
 
+    /// Reports that the server has lost a hold before its deadline, possibly to an eviction.
+    fn note_vanished_hold(&self, _keys: &Keys) {}
+
     /// Returns one of `names` for each shard that stores any of them.
     fn one_per_shard(&self, names: &mut dyn Iterator<Item = Keys>) -> Vec<Keys> {
         names.take(1).collect()

@@ -302,6 +302,10 @@ impl Backend for Quorum {
         }
     }
 
+    fn note_vanished_hold(&self, keys: &Keys) {
+        self.backends(self.state.available()).for_each(|backend| backend.note_vanished_hold(keys));
+    }
+
     fn capabilities(&self) -> Capabilities {
         Capabilities {
             lost_holds_need_release: true,

@@ -36,6 +36,9 @@ pub(crate) fn end_as_lost(context: &Context, record: &Record, reason: LostReason
     // they can do before the deadline. The delay can last almost a lease, so new requests do not wait for it, and
     // `pending` is dropped.
     let reported_by_server = matches!(reason, LostReason::Gone | LostReason::Taken);
+    if reported_by_server {
+        context.backend.note_vanished_hold(&record.keys);
+    }
     let job = if reported_by_server && context.backend.capabilities().lost_holds_need_release {
         ReleaseJob::for_hold(record, HoldEnding::LostMajority { deadline: record.deadline() })
     } else {

@@ -53,7 +53,7 @@ pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcom
     }
     let outcome = outcome(&reply, is_retry);
     if let Outcome::Lost(reason) = outcome {
-        report_late_loss(&record.class, &record.keys, record.owner, reason);
+        report_late_loss(context, &record.class, &record.keys, record.owner, reason);
     }
     let held_for = context.now().since(record.acquired_at);
     let name = match outcome {
@@ -191,7 +191,14 @@ pub(crate) fn outcome(reply: &ReleaseReply, is_retry: bool) -> Outcome {
 }
 
 /// Reports a loss that was first noticed by the release.
-pub(crate) fn report_late_loss(class: &Class, keys: &Keys, owner: OwnerId, reason: LostReason) {
+pub(crate) fn report_late_loss(
+    context: &Context,
+    class: &Class,
+    keys: &Keys,
+    owner: OwnerId,
+    reason: LostReason,
+) {
+    context.backend.note_vanished_hold(keys);
     metrics::lost(class, reason);
     warn!(lock = keys.name(), %owner, %reason, "lock lost before its release");
 }

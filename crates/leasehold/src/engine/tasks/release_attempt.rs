@@ -72,7 +72,7 @@ fn settle<'a>(
                 && context.now() < *deadline
                 && let Outcome::Lost(reason) = outcome(&reply, is_retry)
             {
-                report_late_loss(class, &job.keys, job.owner, reason);
+                report_late_loss(context, class, &job.keys, job.owner, reason);
             }
             return Next::Done;
         }

@@ -67,7 +67,7 @@ impl Tap {
             }
             ("SSUBSCRIBE", _) => "ssubscribe".to_owned(),
             // A timer repeats this request, so the log leaves it out.
-            ("INFO", _) if *arguments == ["replication"] => return self.next_fault("replication"),
+            ("INFO", _) if arguments.is_empty() => return self.next_fault("info"),
             _ => return Fault::Pass,
         };
         let fault = self.next_fault(&request);

@@ -30,6 +30,8 @@ pub(crate) struct Connection {
 
 /// The result of the handshake.
 pub(crate) struct Handshake {
+    /// Identifies the server process.
+    pub(crate) run_id: Option<RunId>,
     pub(crate) identity: Option<Identity>,
     pub(crate) round_trip: Duration,
     pub(crate) is_cluster: bool,
@@ -117,7 +119,7 @@ impl Connection {
         let info = optional(info)?.and_then(Value::into_string).unwrap_or_default();
         let identity = Identity::new(&info, optional(client_id)?.and_then(|id| id.as_i64()));
         let is_cluster = mode(&info) == Some("cluster");
-        Ok(Handshake { identity, round_trip: sent.elapsed(), is_cluster, info })
+        Ok(Handshake { run_id: run_id(&info), identity, round_trip: sent.elapsed(), is_cluster, info })
     }
 
     /// Closes the connection, after waiting briefly for outstanding replies.
@@ -169,12 +171,12 @@ impl Identity {
         let server = info_field(info, "run_id:").filter(|id| !id.is_empty())?.to_owned();
         Some(Self { server, client_id: client_id?, standalone: mode(info) == Some("standalone") })
     }
+}
 
-    /// Returns the first 64 of the run ID's 160 random bits.
-    pub(crate) fn run_id(&self) -> Option<RunId> {
-        let id = u64::from_str_radix(self.server.get(..16)?, 16).ok()?;
-        (id != 0).then_some(RunId(id))
-    }
+/// Returns the first 64 of the run ID's 160 random bits.
+fn run_id(info: &str) -> Option<RunId> {
+    let id = u64::from_str_radix(info_field(info, "run_id:")?.get(..16)?, 16).ok()?;
+    (id != 0).then_some(RunId(id))
 }
 
 /// Closes the connection `old` on the server, so that its delayed requests never run. Does nothing if `client`,

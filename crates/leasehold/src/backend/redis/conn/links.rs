@@ -67,8 +67,6 @@ struct State {
     was_connected: bool,
     /// The server process that requests go to, if it is known.
     run_id: Option<RunId>,
-    /// When `run_id` last changed.
-    run_id_since: Moment,
     single_process: bool,
     /// Why the last attempt failed, unless one has succeeded since.
     failure: Option<BackendError>,
@@ -161,10 +159,6 @@ impl Links {
         self.state.lock().run_id
     }
 
-    pub(crate) fn run_id_since(&self) -> Moment {
-        self.state.lock().run_id_since
-    }
-
     /// Whether the server has identified itself as one standalone process.
     pub(crate) fn is_single_process(&self) -> bool {
         self.state.lock().single_process
@@ -182,7 +176,11 @@ impl Links {
     pub(crate) fn next_reply_due(&self) -> Option<Moment> {
         let state = self.state.lock();
         let last_reply = state.sessions.iter().flatten().map(|session| session.last_reply()).max()?;
-        Some(last_reply + Duration::from_micros(self.latest_delay.load(Ordering::Relaxed)))
+        Some(last_reply + self.latest_delay())
+    }
+
+    pub(crate) fn latest_delay(&self) -> Duration {
+        Duration::from_micros(self.latest_delay.load(Ordering::Relaxed))
     }
 
     /// Makes `session` the connection of `link`.
@@ -190,14 +188,22 @@ impl Links {
     /// All requests must go to one server process. If the links disagree, the newer connection wins and the
     /// other link reconnects with `was_superseded` set. If they then still disagree, the address leads to several
     /// processes, and only the background link is used.
-    pub(crate) fn install(&self, link: Link, session: &Arc<Session>, was_superseded: bool) {
+    ///
+    /// Calls `on_new_process` before any request can reach a new process. That function must not use the links.
+    pub(crate) fn install(
+        &self,
+        link: Link,
+        session: &Arc<Session>,
+        was_superseded: bool,
+        on_new_process: impl FnOnce(),
+    ) {
         let mut state = self.state.lock();
         let disagree = state.session(link.other()).is_some_and(|other| other.run_id() != session.run_id());
         if !(was_superseded && link == Link::Foreground && disagree) {
             state.single_process = session.identity.as_ref().is_some_and(|identity| identity.standalone);
-            if state.run_id != session.run_id() {
+            if state.run_id != session.run_id() || !state.was_connected {
                 state.run_id = session.run_id();
-                state.run_id_since = self.clock.now();
+                on_new_process();
             }
         }
         // A server without an identity may be another one after any reconnect.

@@ -17,9 +17,8 @@ use crate::lease::RunId;
 /// over to another connection.
 pub(crate) struct Session {
     pub(crate) client: Client,
-    /// `None` if the server does not identify itself, which is typical of a proxy.
+    /// `None` if the server refuses `CLIENT ID` or has no run ID, which is typical of a proxy.
     pub(crate) identity: Option<Identity>,
-    /// Parsed from `identity` once, because every request compares it.
     run_id: Option<RunId>,
     /// Cancelled when the connection has ended. Cancelling it makes the supervisor close and replace the connection.
     pub(crate) ended: CancellationToken,
@@ -37,10 +36,15 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    pub(crate) fn new(client: Client, identity: Option<Identity>, now: Moment) -> Self {
+    pub(crate) fn new(
+        client: Client,
+        run_id: Option<RunId>,
+        identity: Option<Identity>,
+        now: Moment,
+    ) -> Self {
         Self {
             client,
-            run_id: identity.as_ref().and_then(Identity::run_id),
+            run_id,
             identity,
             ended: CancellationToken::new(),
             probe: Notify::new(),
@@ -54,6 +58,12 @@ impl Session {
 
     pub(crate) fn run_id(&self) -> Option<RunId> {
         self.run_id
+    }
+
+    /// Returns the run ID for the names of push channels. There is none if the server may be a proxy, whose subscriptions
+    /// can be on another process.
+    pub(crate) fn channel_id(&self) -> Option<RunId> {
+        self.run_id.filter(|_| self.identity.is_some())
     }
 
     pub(crate) fn last_reply(&self) -> Moment {

@@ -11,12 +11,12 @@ use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::extend::{self, Lookup};
+use super::acknowledge::calls::{self, Lookup};
+use super::acknowledge::{self, Origin, batches, new_holds};
 use super::fence::FenceConnection;
 use super::push_state::PushStatus;
-use super::replicas::{self, Origin};
 use super::state::NodeState;
-use super::{acknowledge, batch, confirm, gate, inspect, observe, scan, tracking};
+use super::{batch, gate, inspect, observe, scan, tracking};
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, Call, Change, ChangeOp,
     ChangeReply, Claim, Delivery, ExtendedOps, Mode, Observation, Observe, Ownership, Proclaim, RaiseToken,
@@ -73,7 +73,7 @@ impl RedisNode {
         timeout: Timeout,
         lookup: Lookup,
     ) -> Result<Reply<Ownership>> {
-        extend::claim(&self.state, request, timeout, lookup).await
+        calls::claim(&self.state, request, timeout, lookup).await
     }
 
     pub(crate) async fn proclaim_at(
@@ -82,7 +82,7 @@ impl RedisNode {
         timeout: Duration,
         lookup: Lookup,
     ) -> Result<Reply<Ownership>> {
-        extend::proclaim(&self.state, request, timeout.into(), lookup).await
+        calls::proclaim(&self.state, request, timeout.into(), lookup).await
     }
 
     pub(crate) async fn renew_at(
@@ -91,16 +91,16 @@ impl RedisNode {
         timeout: Timeout,
         lookup: Lookup,
     ) -> Result<Vec<Result<Ownership>>> {
-        extend::renew(&self.state, batch, timeout, lookup).await
+        calls::renew(&self.state, batch, timeout, lookup).await
     }
 
-    pub(crate) async fn confirm_at(
+    pub(crate) async fn acknowledge_at(
         &self,
         hold: &Renew,
         timeout: Duration,
         lookup: Lookup,
     ) -> Result<Ownership> {
-        confirm::confirm(&self.state, hold, timeout, lookup).await
+        new_holds::acknowledge(&self.state, hold, timeout, lookup).await
     }
 
     /// Returns the origin of the next call for `keys`, which decides whether its holds need acknowledgement.
@@ -146,7 +146,7 @@ impl RedisNode {
     /// Fails if the user has fixed the count of replicas, and the server cannot wait for them.
     pub(crate) async fn verify_ack(&self) -> Result<()> {
         let Some(ack) = self.state.config.ack.fixed() else { return Ok(()) };
-        acknowledge::verify_support(&self.state, ack).await
+        batches::verify_support(&self.state, ack).await
     }
 
     pub(crate) fn is_usable(&self) -> bool {
@@ -332,26 +332,19 @@ impl Backend for RedisNode {
                 return Ok(Reply::new(ServerTime(0), ReleaseReply::RELEASED));
             }
         }
-        let args = || state.encoder.release(&request, state.links.run_id());
+        let args = || state.encoder.release(&request, state.process().channel_id);
         let decode = |value| reply::release(value, keys);
         let reply = self.call_checked(link, &SCRIPTS.of(keys.kind()).release, timeout, args, decode).await?;
-        // A release with a tombstone follows a request that may never have arrived.
-        if let ReleaseReply::NotHeld { queued: false, already_released: false, .. } = reply.body
-            && request.tombstone.is_none()
-            && matches!(request.target, Target::Own(_))
-        {
-            state.eviction.note_vanished_hold();
-        }
         if batchable && matches!(reply.body, ReleaseReply::Released { .. }) {
             // The reply has the server's time only if a batch would have skipped the release.
             state.batch_queue(link).contended.set(keys, reply.at != ServerTime(0));
         }
         if !request.min_hold.is_zero()
             && reply.starts_min_hold()
-            && replicas::are_awaited(state) != Some(false)
+            && acknowledge::is_required(state) != Some(false)
         {
             // A replica without this release would free the lock when the lease ends, which can be sooner.
-            let acknowledged = Box::pin(extend::probe(state, keys, timeout)).await;
+            let acknowledged = Box::pin(calls::probe(state, keys, timeout)).await;
             acknowledged.map_err(|error| {
                 BackendError::maybe_applied(BackendErrorKind::Unacknowledged, error.message)
             })?;
@@ -370,7 +363,7 @@ impl Backend for RedisNode {
     }
 
     async fn request_stop(&self, request: RequestStop<'_>, timeout: Duration) -> Result<bool> {
-        let args = || self.state.encoder.request_stop(&request, self.state.links.run_id());
+        let args = || self.state.encoder.request_stop(&request, self.state.process().channel_id);
         Ok(self.call(&SCRIPTS.stop, timeout, args).await?.as_u64() == Some(1))
     }
 
@@ -387,7 +380,7 @@ impl Backend for RedisNode {
     }
 
     async fn probe(&self, keys: &Keys, timeout: Duration) -> Result<()> {
-        extend::probe(&self.state, keys, timeout).await.map_err(BackendError::without_effect)?;
+        calls::probe(&self.state, keys, timeout).await.map_err(BackendError::without_effect)?;
         gate::check(&self.state)
     }
 
@@ -449,15 +442,16 @@ impl Backend for RedisNode {
     }
 
     fn status(&self, keys: &Keys) -> ShardStatus {
-        let NodeState { push, links, config, ack_delay, replicas, .. } = &*self.state;
+        let NodeState { push, links, config, ack_delay, .. } = &*self.state;
         let is_standalone = self.state.is_standalone();
-        let server = links.run_id();
+        let process = self.state.process();
+        let replicas = &process.replicas;
         let count = match config.ack {
             AckPolicy::Off => Some(0),
             AckPolicy::Fixed(ack) => Some(ack.replicas),
-            AckPolicy::Counted => replicas.count(server),
+            AckPolicy::Counted => replicas.latest_count(),
         };
-        let needs_no_ack = count == Some(0) && config.ack.fixed().is_none();
+        let needs_no_ack = config.ack == AckPolicy::Off || replicas.count() == Some(0);
         let ack_delay = if needs_no_ack { Duration::ZERO } else { *ack_delay.lock() };
         ShardStatus {
             delivery: match push.status() {
@@ -468,16 +462,22 @@ impl Backend for RedisNode {
             tracks_changes: self.state.tracks_changes(),
             // Without it, a grant is claimed before use. A virtual node hides which process wrote the grant, and
             // only the claim waits for the replicas and at the gate.
-            run_id: server.filter(|_| is_standalone && needs_no_ack && gate::check(&self.state).is_ok()),
-            run_id_since: links.run_id_since(),
-            has_restarted: self.state.restart.is_paused(),
-            replicas: count.filter(|count| *count > 0 || replicas.is_replicated(server)),
+            run_id: process
+                .run_id
+                .filter(|_| is_standalone && needs_no_ack && gate::check(&self.state).is_ok()),
+            run_id_since: process.since,
+            has_restarted: process.pause().is_some(),
+            replicas: count.filter(|count| *count > 0 || replicas.is_replicated()),
             is_ack_overdue: replicas.is_overdue(),
             round_trip: ack_delay.max(links.round_trip()),
             answered_at: Some(links.answered_at()),
             overloaded_at: self.state.admission.overloaded_at(),
             can_mix_hash_tags: is_standalone,
         }
+    }
+
+    fn note_vanished_hold(&self, _: &Keys) {
+        self.state.process().eviction.note_vanished_hold();
     }
 
     fn hash_slot(&self, keys: &Keys) -> Option<usize> {
@@ -537,8 +537,8 @@ impl ExtendedOps for RedisNode {
             gate::wait(&self.state, Link::Background, timeout).await?;
         }
         // A lost downgrade is harmless, because the client already uses the smaller share.
-        if is_upgrade && replicas::decide(&self.state, request.keys, Link::Background, timeout).await? {
-            return Box::pin(extend::upgrade(&self.state, request, timeout)).await;
+        if is_upgrade && acknowledge::decide(&self.state, request.keys, Link::Background, timeout).await? {
+            return Box::pin(calls::upgrade(&self.state, request, timeout)).await;
         }
         // Uses the same connection as rechecks, which must see the effect of a cancelled change.
         let args = || self.state.encoder.change(&request);
@@ -557,9 +557,7 @@ impl ExtendedOps for RedisNode {
         let script = slot::script(request.op);
         let args = || slot::args(&request);
         match request.op {
-            SlotOp::Start { .. } | SlotOp::Succeed { .. } => {
-                extend::slot(&self.state, request, timeout).await
-            }
+            SlotOp::Start { .. } | SlotOp::Succeed { .. } => calls::slot(&self.state, request, timeout).await,
             SlotOp::Read(_) => self
                 .call(script, timeout, args)
                 .await

@@ -10,20 +10,18 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
+use super::acknowledge::latest_call::LatestCall;
+use super::acknowledge::witness::{NoWitness, Witness};
+use super::acknowledge::{batches, new_holds};
 use super::admission::{Admission, monitor};
 use super::backend::RedisNode;
 use super::destination::Destinations;
-use super::gate::pause::RestartPause;
-use super::gate::pressure::Evictions;
-use super::hazards::Reported;
 use super::host_name;
 use super::push_state::{PushState, TrackingTarget};
-use super::replicas::count::Replicas;
-use super::replicas::counter;
-use super::replicas::witness::{NoWitness, Witness};
 use super::shard_channels::ShardChannels;
 use super::state::NodeState;
-use super::{acknowledge, batch, confirm, gate, subscriber, supervise, tracking};
+use super::warnings::Warnings;
+use super::{batch, process, subscriber, supervise, tracking};
 use crate::backend::api::{PushHandler, Result};
 use crate::backend::redis::codec::{Encoder, ErrorDecoder};
 use crate::backend::redis::conn::fred_transport::FredDialer;
@@ -63,7 +61,7 @@ pub(crate) struct Connector {
     pub(crate) config: NodeConfig,
     pub(crate) client: Uuid,
     pub(crate) prefix: String,
-    pub(crate) reported: Reported,
+    pub(crate) reported: Arc<Warnings>,
     pub(crate) pushes: PushHandler,
     pub(crate) background: Background,
     /// The runtime that gets a command connection of its own.
@@ -87,7 +85,7 @@ impl Connector {
             config,
             client,
             prefix: prefix.to_owned(),
-            reported: Reported::default(),
+            reported: Arc::default(),
             pushes: PushHandler::default(),
             background,
             foreground,
@@ -147,7 +145,7 @@ impl Connector {
             witness,
         } = self.clone();
         let (ack_jobs, ack_queue) = mpsc::unbounded_channel();
-        let (confirmations, confirmation_queue) = mpsc::channel(confirm::QUEUE_CAPACITY);
+        let (new_holds, new_hold_queue) = mpsc::channel(new_holds::QUEUE_CAPACITY);
         let (keys_to_track, tracking_queue) = mpsc::channel(tracking::QUEUE_CAPACITY);
         let clock = background.clock();
         let state = Arc::new(NodeState {
@@ -158,8 +156,7 @@ impl Connector {
             ),
             destinations: Destinations::default(),
             admission: Admission::new(clock.clone()),
-            restart: RestartPause::default(),
-            eviction: Evictions::default(),
+            process: Mutex::default(),
             clock: clock.clone(),
             dialer,
             encoder: Encoder::new(client, &prefix, config.fence_ttl, config.redisson),
@@ -174,8 +171,8 @@ impl Connector {
             push: PushState::new(config.push, wants_push),
             channels: ShardChannels::default(),
             ack_jobs,
-            confirmations,
-            replicas: Replicas::default(),
+            new_holds,
+            latest_call: LatestCall::default(),
             witness,
             ack_delay: Mutex::default(),
             enforces_slots: AtomicBool::new(false),
@@ -195,14 +192,11 @@ impl Connector {
             background.spawn(monitor::run(Arc::clone(&state), Link::Background)),
             background.spawn(subscriber::run(Arc::clone(&state), pushes.clone())),
             background.spawn(tracking::run(Arc::clone(&state), pushes, tracking_queue)),
-            background.spawn(gate::run(Arc::clone(&state))),
+            background.spawn(process::monitor::run(Arc::clone(&state))),
         ];
         if state.config.ack != AckPolicy::Off {
-            tasks.push(background.spawn(acknowledge::run(Arc::clone(&state), ack_queue)));
-            tasks.push(background.spawn(confirm::run(Arc::clone(&state), confirmation_queue)));
-        }
-        if state.config.ack == AckPolicy::Counted {
-            tasks.push(background.spawn(counter::run(Arc::clone(&state))));
+            tasks.push(background.spawn(batches::run(Arc::clone(&state), ack_queue)));
+            tasks.push(background.spawn(new_holds::run(Arc::clone(&state), new_hold_queue)));
         }
         if host_name::is_followed(&state) {
             tasks.push(background.spawn(host_name::run(Arc::clone(&state))));

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::backend::redis::conn::{Connection, Identity};
+use crate::backend::redis::conn::Connection;
 use crate::lease::RunId;
 
 /// The open connections of a node.
@@ -26,10 +26,10 @@ pub(super) struct Destination {
 }
 
 impl Destinations {
-    pub(super) fn add(&self, connection: &Connection, identity: Option<&Identity>) -> Arc<Destination> {
+    pub(super) fn add(&self, connection: &Connection, run_id: Option<RunId>) -> Arc<Destination> {
         let destination = Arc::new(Destination {
             address: connection.client.resolved_address(),
-            run_id: identity.and_then(Identity::run_id),
+            run_id,
             listed_at: Mutex::new(Instant::now()),
             moved: CancellationToken::new(),
         });

@@ -23,7 +23,7 @@ use crate::backend::api::{BackendErrorKind, Result};
 use crate::backend::redis::codec::error::is_reply;
 use crate::backend::redis::codec::{ErrorDecoder, request};
 use crate::backend::redis::conn::connection::{info_field, to_bytes};
-use crate::backend::redis::conn::{Client, Connection, Identity, Purpose};
+use crate::backend::redis::conn::{Client, Connection, Purpose};
 use crate::backend::redis::scripts::SCRIPTS;
 use crate::base::Keys;
 use crate::base::warning_limit::WarningLimit;
@@ -178,7 +178,7 @@ impl Follower<'_> {
         if handshake.is_cluster && config.topology == Topology::Standalone {
             return Err(errors.cluster_node());
         }
-        Ok((connection, handshake.identity.as_ref().and_then(Identity::run_id)))
+        Ok((connection, handshake.run_id))
     }
 
     /// Fails if the server would refuse an acquisition, for example because it is a replica or is still loading.

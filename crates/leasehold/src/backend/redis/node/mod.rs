@@ -2,26 +2,22 @@
 //!
 //! A node has up to two command connections and one push connection. Each command connection has a
 //! [supervisor](supervise), a [batching task](batch) and a [monitor](admission::monitor) of its window. The
-//! [subscriber] owns the push connection, and one more task enables [tracking] of renewed keys. If [replicas] must
-//! [acknowledge] holds, that has its own connection and tasks. So do the commands of a [fence]. A client of one
-//! address has a task that follows its [host name](host_name). Another task controls the [gate] for new holds. The
-//! tasks share a [`NodeState`](state::NodeState), and end when the node is closed or dropped.
+//! [subscriber] owns the push connection, and one more task enables [tracking] of renewed keys. If replicas must
+//! [acknowledge] writes, that has its own connection and task. So do the commands of a [fence]. A client of one
+//! address has a task that follows its [host name](host_name). Another task monitors the server [process], and controls
+//! the [gate] for new holds. The tasks share a [`NodeState`](state::NodeState), and end when the node is closed or dropped.
 //!
 //! Calls on one connection run in the order of their first poll. The exception is a call that gets `NOSCRIPT`,
 //! which is sent again if its future is still alive. A call that is dropped while it waits for a connection or a
 //! batch is never sent. Calls on different connections can overtake each other.
 
-mod ack_connection;
-mod ack_job;
-mod acknowledge;
+pub(super) mod acknowledge;
 mod admission;
 pub(super) mod backend;
 mod batch;
 pub(super) mod batch_queue;
-mod confirm;
 pub(super) mod connector;
 mod destination;
-pub(super) mod extend;
 pub(super) mod fence;
 mod fence_calls;
 pub(super) mod fence_link;
@@ -31,10 +27,10 @@ mod hazards;
 mod host_name;
 mod inspect;
 mod observe;
+mod process;
 mod push_checks;
 mod push_state;
 mod reachability;
-pub(super) mod replicas;
 mod scan;
 mod shard_channels;
 mod shard_subscriber;
@@ -42,3 +38,4 @@ mod state;
 mod subscriber;
 mod supervise;
 mod tracking;
+mod warnings;

@@ -13,17 +13,16 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::ack_job::{Confirmation, Job};
+use super::acknowledge::job::{Job, NewHold};
+use super::acknowledge::latest_call::LatestCall;
+use super::acknowledge::witness::Witness;
 use super::admission::{Admission, Mark, Sample};
 use super::batch_queue::BatchQueue;
 use super::destination::Destinations;
-use super::gate::pause::RestartPause;
-use super::gate::pressure::Evictions;
-use super::hazards::Reported;
+use super::process::Process;
 use super::push_state::{PushState, PushStatus, TrackingTarget};
-use super::replicas::count::Replicas;
-use super::replicas::witness::Witness;
 use super::shard_channels::ShardChannels;
+use super::warnings::Warnings;
 use crate::backend::api::{BackendError, BackendErrorKind, PushHandler, Redirect, Result, Timeout};
 use crate::backend::redis::codec::error::{is_demotion, is_reply};
 use crate::backend::redis::codec::{Args, Encoder, ErrorDecoder};
@@ -59,16 +58,15 @@ pub(super) struct NodeState {
     pub(super) links: Links,
     pub(super) destinations: Destinations,
     pub(super) admission: Admission,
-    pub(super) restart: RestartPause,
-    pub(super) eviction: Evictions,
+    pub(super) process: Mutex<Arc<Process>>,
     /// One queue per link.
     pub(super) batches: [BatchQueue; 2],
     pub(super) push: PushState,
     pub(super) channels: ShardChannels,
     /// Sends commands to the connection that waits for replicas.
     pub(super) ack_jobs: mpsc::UnboundedSender<Job>,
-    pub(super) confirmations: mpsc::Sender<Confirmation>,
-    pub(super) replicas: Replicas,
+    pub(super) new_holds: mpsc::Sender<NewHold>,
+    pub(super) latest_call: LatestCall,
     pub(super) witness: Arc<dyn Witness>,
     /// How long the last acknowledged batch took.
     pub(super) ack_delay: Mutex<Duration>,
@@ -84,7 +82,7 @@ pub(super) struct NodeState {
     pub(super) kill_denied: AtomicBool,
     /// How long it took to open the latest connection.
     pub(super) handshake_time: Mutex<Duration>,
-    pub(super) reported: Reported,
+    pub(super) reported: Arc<Warnings>,
     pub(super) rng: Rng,
     /// Ends every task. Calls fail with [`BackendErrorKind::Closed`] from then on.
     pub(super) closed: CancellationToken,
@@ -93,6 +91,22 @@ pub(super) struct NodeState {
 impl NodeState {
     pub(super) fn address(&self) -> &str {
         &self.errors.address
+    }
+
+    /// Returns the server process that requests go to.
+    pub(super) fn process(&self) -> Arc<Process> {
+        Arc::clone(&self.process.lock())
+    }
+
+    /// Replaces the process with the one that `session` has reached. `info` is its reply to `INFO server`.
+    pub(super) fn replace_process(&self, session: &Session, info: &str) {
+        let process = Process::new(session, info, self.clock.now());
+        // A server of a quorum casts no vote until it has settled, so it needs no pause.
+        if self.process().run_id.is_some() && !self.config.is_in_quorum {
+            process.pause_if_young(info, self.address());
+        }
+        let previous = std::mem::replace(&mut *self.process.lock(), Arc::new(process));
+        previous.replaced.cancel();
     }
 
     pub(super) fn batch_queue(&self, link: Link) -> &BatchQueue {
@@ -151,9 +165,17 @@ impl NodeState {
 
     /// Makes one attempt to open a connection.
     pub(super) async fn open(&self, purpose: Purpose) -> Result<(Connection, Handshake)> {
+        self.open_at(&self.endpoint, purpose).await
+    }
+
+    pub(super) async fn open_at(
+        &self,
+        endpoint: &Endpoint,
+        purpose: Purpose,
+    ) -> Result<(Connection, Handshake)> {
         let opened = Connection::open(
             &self.dialer,
-            &self.endpoint,
+            endpoint,
             purpose,
             &self.connection_name,
             &self.errors,

@@ -27,7 +27,7 @@ use super::state::NodeState;
 use crate::backend::api::{BackendError, BackendErrorKind, Push, PushHandler};
 use crate::backend::redis::codec::message;
 use crate::backend::redis::conn::redial::SHORT_LIFE;
-use crate::backend::redis::conn::{Client, Connection, Identity, Link, Purpose};
+use crate::backend::redis::conn::{Client, Connection, Link, Purpose};
 use crate::base::metrics;
 use crate::lease::RunId;
 
@@ -241,7 +241,7 @@ impl Subscriber<'_> {
         let (mut connection, handshake) = state.open(Purpose::Push).await.map_err(OpenError::Failed)?;
         let messages = connection.client.messages();
         let invalidations = connection.client.invalidations();
-        let run_id = handshake.identity.as_ref().and_then(Identity::run_id);
+        let run_id = handshake.run_id.filter(|_| handshake.identity.is_some());
         state.encoder.set_push_run_id(run_id);
         // As part of the handshake, which would be wasted if a busy server were given less time for this step.
         let limit = state.command_timeout().max(state.config.slow_connect_timeout.unwrap_or_default());
@@ -255,7 +255,7 @@ impl Subscriber<'_> {
             let refused = is_refusal(decoded.kind, error.details());
             return Err(if refused { OpenError::Refused(decoded) } else { OpenError::Failed(decoded) });
         }
-        let destination = state.destinations.add(&connection, handshake.identity.as_ref());
+        let destination = state.destinations.add(&connection, handshake.run_id);
         state.tracking.set(handshake.identity);
         debug!(server = state.address(), "opened the push connection");
         Ok(Subscription { connection, destination, run_id, messages, invalidations })

@@ -28,8 +28,8 @@ use tracing::{debug, warn};
 
 use super::destination::Destination;
 use super::fence_calls::FenceCalls;
+use super::reachability;
 use super::state::NodeState;
-use super::{hazards, reachability};
 use crate::backend::api::{BackendErrorKind, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_reply};
 use crate::backend::redis::conn::redial::{Redial, SHORT_LIFE};
@@ -118,32 +118,18 @@ impl Supervisor<'_> {
         let mut replace_after = Instant::now();
         let mut short_lives = 0_u32;
         let mut demotions = 0_u32;
-        let mut checked = None;
         loop {
             let session = Arc::clone(&next.session);
             let is_replacement = current.is_some();
-            if self.serves_locks() && !state.config.is_in_quorum {
-                state.restart.note_connection(&next.info);
-            }
-            self.install(&session, current.take(), was_superseded, &mut retiring).await;
+            self.install(&next, current.take(), was_superseded, &mut retiring).await;
             if is_replacement {
                 // A server that stalls or refuses writes for long must not cause a stream of connections.
                 let delay = state.config.backoff.cap * demotions.clamp(1, 4);
                 replace_after = Instant::now() + delay + state.rng.below(delay / 4);
             }
-            let Established { connection, destination, info, .. } = current.insert(next);
+            let Established { connection, destination, .. } = current.insert(next);
             let opened = Instant::now();
             let run_id = session.run_id();
-            let check_hazards = async {
-                // Not repeated after a failure, in case a proxy closes the connection on these commands.
-                let is_checker = self.serves_locks() && self.link == Link::Background;
-                if is_checker && checked.replace(run_id) != Some(run_id) {
-                    let memory =
-                        hazards::check(state.address(), &state.reported, &session.client, info).await;
-                    state.eviction.note_policy(&memory);
-                }
-                pending().await
-            };
             let when_demoted = async {
                 session.demoted.notified().await;
                 sleep_until(replace_after).await;
@@ -169,7 +155,6 @@ impl Supervisor<'_> {
                 }
                 replacement = when_superseded => Ok(replacement),
                 replacement = self.replace_when_stalled(&session, replace_after) => Ok((replacement, false)),
-                never = check_hazards => never,
             };
             (next, was_superseded) = match replacement {
                 Ok(replacement) => replacement,
@@ -187,22 +172,23 @@ impl Supervisor<'_> {
         }
     }
 
-    /// Makes `session` the link's connection, and retires the `previous` one.
+    /// Makes `next` the link's connection, and retires the `previous` one.
     async fn install(
         &self,
-        session: &Arc<Session>,
+        next: &Established,
         mut previous: Option<Established>,
         was_superseded: bool,
         retiring: &mut JoinSet<()>,
     ) {
         let state = self.state;
+        let session = &next.session;
         if previous.is_some() {
             metrics::reconnected("commands");
         }
         if self.serves_locks() {
             if !state.links.was_connected() {
                 // The push connection will lead to the same process, once it is opened.
-                state.encoder.set_push_run_id(session.run_id());
+                state.encoder.set_push_run_id(session.channel_id());
             }
         } else if let Some(previous) = previous.take() {
             if let Role::Fence(calls) = self.role
@@ -215,7 +201,11 @@ impl Supervisor<'_> {
             }
             Box::pin(retire(Arc::clone(state), previous, Arc::clone(session), false)).await;
         }
-        self.links.install(self.link, session, was_superseded);
+        self.links.install(self.link, session, was_superseded, || {
+            if self.serves_locks() {
+                state.replace_process(session, &next.info);
+            }
+        });
         debug!(server = state.address(), link = self.name(), "connected");
         if let Some(previous) = previous {
             self.announce_reconnect(session);
@@ -410,9 +400,13 @@ impl Supervisor<'_> {
             }
             result => result?,
         };
-        let destination = state.destinations.add(&connection, handshake.identity.as_ref());
-        let session =
-            Arc::new(Session::new(connection.client.clone(), handshake.identity, state.clock.now()));
+        let destination = state.destinations.add(&connection, handshake.run_id);
+        let session = Arc::new(Session::new(
+            connection.client.clone(),
+            handshake.run_id,
+            handshake.identity,
+            state.clock.now(),
+        ));
         links.note_probe(self.link, &session, handshake.round_trip);
         Ok(Established {
             _end: session.ended.clone().drop_guard(),

@@ -27,10 +27,10 @@ use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TrySendError;
 use tracing::{debug, info};
 
-use super::hazards::is_new;
+use super::acknowledge::{self, batches};
 use super::push_state::PushStatus;
 use super::state::NodeState;
-use super::{acknowledge, replicas};
+use super::warnings::is_new;
 use crate::backend::api::{BackendError, Ownership, Push, PushHandler, Renew, Result, ShareState};
 use crate::backend::redis::codec::{reply, request};
 use crate::backend::redis::conn::connection::to_bytes;
@@ -165,8 +165,8 @@ async fn read_all(state: &NodeState, target: &Identity, batches: &[Vec<Bytes>]) 
     let reads = batches.iter().flat_map(|keys| [("CLIENT", track_next.clone()), ("EXISTS", keys.clone())]);
     let commands = std::iter::once(("CLIENT", enable)).chain(reads).collect();
     // `NOLOOP` applies to one connection, so this must be the one that renews.
-    let replies = if replicas::are_awaited(state) == Some(true) {
-        acknowledge::submit(state, commands, false, state.config.command_timeout).await?.replies
+    let replies = if acknowledge::is_required(state) == Some(true) {
+        batches::submit(state, commands, false, state.config.command_timeout).await?.replies
     } else {
         let session = state.session(Link::Background, state.config.command_timeout).await?;
         let result = session.client.send_pipeline(commands, state.command_timeout()).await;

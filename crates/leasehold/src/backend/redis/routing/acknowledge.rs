@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::backend::{ReportWrite, Router};
 use super::redirect::{Migration, route};
 use crate::backend::api::{Backend as _, BackendError, Ownership, Push, Renew, Reply, Result};
+use crate::backend::redis::node::acknowledge::Origin;
 use crate::backend::redis::node::backend::RedisNode;
-use crate::backend::redis::node::replicas::Origin;
 use crate::base::{Keys, OwnerId};
 
 impl Router {
@@ -28,7 +28,7 @@ impl Router {
         let batch: Vec<_> =
             holds.iter().map(|&(keys, owner)| Renew::without_extension(keys, owner)).collect();
         let results = if let [hold] = &batch[..] {
-            self.confirm(hold, timeout).await.map(|ownership| vec![ownership])
+            self.acknowledge_one(hold, timeout).await.map(|ownership| vec![ownership])
         } else {
             self.renew(&batch, timeout.into()).await.and_then(|results| results.into_iter().collect())
         };
@@ -50,9 +50,10 @@ impl Router {
         Ok(results.and_then(|mut results| results.pop()))
     }
 
-    async fn confirm(&self, hold: &Renew, timeout: Duration) -> Result<Ownership> {
+    async fn acknowledge_one(&self, hold: &Renew, timeout: Duration) -> Result<Ownership> {
         let _report = ReportWrite(self, &hold.keys);
-        let call = |node: Arc<RedisNode>, lookup| async move { node.confirm_at(hold, timeout, lookup).await };
+        let call =
+            |node: Arc<RedisNode>, lookup| async move { node.acknowledge_at(hold, timeout, lookup).await };
         route(&self.routes, hold.keys.name().as_bytes(), timeout, Migration::Follow, call).await
     }
 }

@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 
 use super::map::Routes;
 use super::redirect::{Migration, classify, route};
-use super::scan;
+use super::{scan, slow_failover};
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, BackendErrorKind, Call,
     Change, ChangeReply, Claim, ExtendedOps, Observation, Observe, Ownership, Proclaim, Push, RaiseToken,
@@ -21,8 +21,8 @@ use crate::backend::api::{
     Admit, Capabilities, Describe, Key, Page, Position, Priority, RequestStop, ScanStep, SlotReply,
     SlotRequest,
 };
+use crate::backend::redis::node::acknowledge::Origin;
 use crate::backend::redis::node::backend::RedisNode;
-use crate::backend::redis::node::replicas::Origin;
 use crate::base::{Keys, Kind, Moment};
 use crate::types::{Ack, Inspection, Seen, SeenShares};
 
@@ -123,6 +123,7 @@ impl Backend for Router {
     async fn renew(&self, batch: &[Renew], timeout: Timeout) -> Result<Vec<Result<Ownership>>> {
         let Some(first) = batch.first() else { return Ok(Vec::new()) };
         let _reports: Vec<_> = batch.iter().map(|hold| ReportWrite(self, &hold.keys)).collect();
+        slow_failover::warn_of_short_lease(&self.routes, || self.status(&first.keys).replicas);
         let migration = if batch.len() == 1 { Migration::Follow } else { Migration::Report };
         let call = |node: Arc<RedisNode>, lookup| async move { node.renew_at(batch, timeout, lookup).await };
         match route(&self.routes, first.keys.name().as_bytes(), timeout.overdue_after, migration, call).await
@@ -267,6 +268,12 @@ impl Backend for Router {
 
     fn note_renewed_lease(&self, lease: Duration) {
         self.routes.detection.note_lease(lease);
+    }
+
+    fn note_vanished_hold(&self, keys: &Keys) {
+        if let Some(node) = self.opened(keys) {
+            node.note_vanished_hold(keys);
+        }
     }
 
     fn one_per_shard(&self, names: &mut dyn Iterator<Item = Keys>) -> Vec<Keys> {

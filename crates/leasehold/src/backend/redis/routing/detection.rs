@@ -1,11 +1,16 @@
 //! Compares the time in which the deployment detects a failed primary with the client's leases.
 
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use tokio::sync::watch;
 
 #[derive(Default)]
-pub(super) struct Detection(watch::Sender<Times>);
+pub(super) struct Detection {
+    times: watch::Sender<Times>,
+    /// The client has warned that a lease is too short for the loss of a replica.
+    pub(super) has_warned_of_short_lease: AtomicBool,
+}
 
 #[derive(Clone, Copy, Default)]
 struct Times {
@@ -17,18 +22,22 @@ struct Times {
 
 impl Detection {
     pub(super) fn note_lease(&self, lease: Duration) {
-        if self.0.borrow().lease.is_none_or(|shortest| lease < shortest) {
-            self.0.send_modify(|times| times.lease = Some(times.lease.unwrap_or(lease).min(lease)));
+        if self.times.borrow().lease.is_none_or(|shortest| lease < shortest) {
+            self.times.send_modify(|times| times.lease = Some(times.lease.unwrap_or(lease).min(lease)));
         }
     }
 
+    pub(super) fn shortest_lease(&self) -> Option<Duration> {
+        self.times.borrow().lease
+    }
+
     pub(super) fn note_time(&self, timeout: Duration) {
-        self.0.send_modify(|times| times.timeout = times.timeout.max(Some(timeout)));
+        self.times.send_modify(|times| times.timeout = times.timeout.max(Some(timeout)));
     }
 
     /// Waits until the client has used a renewed lease.
     pub(super) async fn first_lease(&self) {
-        drop(self.0.subscribe().wait_for(|times| times.lease.is_some()).await);
+        drop(self.times.subscribe().wait_for(|times| times.lease.is_some()).await);
     }
 
     /// Waits until a lease is shorter than `needed` returns for the timeout. Returns that lease and the timeout.
@@ -39,7 +48,7 @@ impl Detection {
         let conflict = |times: &Times| {
             times.lease.zip(times.timeout).filter(|(lease, timeout)| *lease < needed(*timeout))
         };
-        let times = *self.0.subscribe().wait_for(|times| conflict(times).is_some()).await.ok()?;
+        let times = *self.times.subscribe().wait_for(|times| conflict(times).is_some()).await.ok()?;
         conflict(&times)
     }
 }

@@ -13,8 +13,8 @@ use super::map::{Routes, Shard};
 use crate::backend::api::{BackendError, BackendErrorKind, Redirect, Result};
 use crate::backend::redis::codec::cluster::slot_of_key;
 use crate::backend::redis::conn::Address;
+use crate::backend::redis::node::acknowledge::Lookup;
 use crate::backend::redis::node::backend::RedisNode;
-use crate::backend::redis::node::extend::Lookup;
 use crate::base::Moment;
 
 /// The first delay before a call is repeated during a migration. It doubles up to [`MAX_DELAY`].

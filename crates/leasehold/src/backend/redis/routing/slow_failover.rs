@@ -1,5 +1,6 @@
-//! Warns once if the deployment takes longer to replace a failed primary than a hold can wait.
+//! Warns once if the failure of a primary or a replica stops renewals for longer than a hold can wait.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -9,11 +10,25 @@ use super::map::Routes;
 use crate::backend::api::BackendError;
 use crate::backend::redis::codec::cluster::field;
 use crate::backend::redis::conn::connection::to_bytes;
-use crate::types::Topology;
-use crate::types::failover::Detector;
+use crate::types::failover::{Detector, LOST_REPLICA_PAUSE};
+use crate::types::{AckPolicy, Topology};
 
 /// The delay before a cluster's setting is requested again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// Warns if a renewed lease may not outlast the wait for a lost replica. `replicas` returns the count of a primary.
+pub(super) fn warn_of_short_lease(routes: &Routes, replicas: impl FnOnce() -> Option<u32>) {
+    let config = &routes.connector.config;
+    let needed = config.held_by.lease(LOST_REPLICA_PAUSE);
+    if config.ack == AckPolicy::Counted
+        && let Some(lease) = routes.detection.shortest_lease().filter(|lease| *lease < needed)
+        && replicas().is_some_and(|count| count > 0)
+        && !routes.detection.has_warned_of_short_lease.swap(true, Ordering::Relaxed)
+    {
+        let advice = config.held_by.advice(needed);
+        warn!(?lease, "this lease is so short that the failure of a replica can end its holds; use {advice}");
+    }
+}
 
 /// Completes after the warning, and may never complete.
 pub(super) async fn warn_if_slow(routes: &Routes) {

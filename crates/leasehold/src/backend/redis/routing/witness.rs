@@ -14,7 +14,7 @@ use super::sentinel::status::Sentinels;
 use super::vote::Vote;
 use crate::backend::api::{BackendError, Result};
 use crate::backend::redis::conn::Address;
-use crate::backend::redis::node::replicas::witness::{TIME_LIMIT, Witness};
+use crate::backend::redis::node::acknowledge::witness::{TIME_LIMIT, Witness};
 use crate::types::Topology;
 
 /// The most primaries that vote, including the one in question. More would cause a storm of connections.

@@ -4,7 +4,7 @@ use super::*;
 use crate::ErrorKind::ServerFull;
 
 /// Enough for the next regular reading.
-const READING: Duration = ms(3_100);
+const READING: Duration = ms(4_100);
 const REFUSAL: Duration = ms(30_000);
 
 fn report(f: &Fixture, policy: &str, evicted: u32, expiring: [u32; 2], percent_used: u32) {
@@ -58,7 +58,7 @@ fn refusal_lasts_for_30_seconds() {
 fn refusal_continues_until_its_cause_is_removed_or_hidden() {
     let remedies: [fn(&Fixture); 5] = [
         |f| report(f, "volatile-lru", 6, [10, 0], 95),
-        |f| report(f, "volatile-lru", 900, [500, 500], 100),
+        |f| report(f, "volatile-lru", 900, [25, 25], 100),
         |f| report(f, "noeviction", 6, [10, 0], 96),
         |f| {
             f.server(0, |server| {
@@ -119,20 +119,57 @@ fn vanished_hold_prompts_a_reading() {
 }
 
 #[test]
-fn small_cache_is_refused_only_for_30_seconds_after_a_hold_has_vanished() {
+fn cache_is_refused_only_for_30_seconds_after_a_hold_has_vanished() {
+    for (keys, expiring, is_at_risk) in [(40, 38, true), (2_400, 400, true), (9_000, 1_000, false)] {
+        Fixture::run(Standalone, async |f| {
+            let client = connect(&f).await;
+            let guard = hold(&client.lock("a").unwrap()).await;
+            report_cache(&f, keys, expiring);
+            sleep(READING).await;
+            assert!(!is_refused(&client).await);
+            f.admin(0..1, &["DEL", "a"]);
+            guard.lost().await;
+            sleep(MOMENT * 2).await;
+            assert_eq!(is_refused(&client).await, is_at_risk);
+            sleep(REFUSAL + READING).await;
+            assert!(!is_refused(&client).await);
+        });
+    }
+}
+
+fn report_cache(f: &Fixture, keys: u32, expiring: u32) {
+    let info = format!(
+        "used_memory:99\r\nmaxmemory:100\r\nmaxmemory_policy:volatile-lru\r\nevicted_keys:50\r\n\
+         # Keyspace\r\ndb0:keys={keys},expires={expiring},avg_ttl=0\r\n"
+    );
+    f.server(0, |server| server.set_memory_info(&info));
+}
+
+#[test]
+fn renewal_that_its_own_release_overtakes_is_no_eviction() {
     Fixture::run(Standalone, async |f| {
         let client = connect(&f).await;
+        report_cache(&f, 530, 523);
         let guard = hold(&client.lock("a").unwrap()).await;
-        let info = "used_memory:99\r\nmaxmemory:100\r\nmaxmemory_policy:volatile-lru\r\nevicted_keys:50\r\n\
-                    # Keyspace\r\ndb0:keys=530,expires=523,avg_ttl=0\r\n";
-        f.server(0, |server| server.set_memory_info(info));
+        f.tap().plans.push(("renew", Box::new([Fault::DelayRequest(MOMENT * 3)].into_iter())));
+        while f.tap().count("renew") == 0 {
+            sleep(MOMENT).await;
+        }
+        release(guard).await;
+        sleep(SECOND).await;
+        assert!(!is_refused(&client).await);
+    });
+}
+
+#[test]
+fn client_notices_a_new_policy_and_repeats_a_failed_reading() {
+    Fixture::run(Standalone, async |f| {
+        report(&f, "noeviction", 5, [10, 0], 99);
+        f.tap().plans.push(("info", Box::new([Fault::Fail("ERR try again")].into_iter())));
+        let client = f.connect(f.builder().acknowledge(Ack::none())).await;
         sleep(READING).await;
-        assert!(!is_refused(&client).await);
-        f.admin(0..1, &["DEL", "a"]);
-        guard.lost().await;
-        sleep(MOMENT * 2).await;
-        assert!(is_refused(&client).await);
-        sleep(REFUSAL + READING).await;
-        assert!(!is_refused(&client).await);
+        report(&f, "volatile-lru", 5, [10, 0], 99);
+        sleep(READING).await;
+        evict(&f, &client, 99).await;
     });
 }

@@ -225,3 +225,16 @@ fn the_names_of_sentinel_cluster_and_quorum_servers_are_not_followed() {
         });
     }
 }
+
+#[test]
+fn a_connection_for_wait_that_reaches_a_replica_is_the_only_one_to_reopen() {
+    Fixture::run(OneAddress, async |f| {
+        let lock = f.connect(by_name(&f)).await.lock("a").unwrap();
+        let working = f.connections();
+        point_at(&f, &[&[(1, 0), (0, 0)]]);
+        let _guard = within(MOMENT, hold(&lock)).await;
+        assert!(f.has(1, "a"));
+        sleep(SECOND * 5).await;
+        assert!(f.connections().starts_with(&working));
+    });
+}

@@ -93,7 +93,7 @@ impl Network {
     /// Makes a server a replica that its primary lists at once.
     pub(in crate::simulation) fn attach(&mut self, replica: usize, primary: usize) {
         self.set_primary(replica, Some(primary));
-        self.acknowledge(replica, Some(0));
+        self.acknowledge(replica, Some(1));
     }
 
     fn replicate(&mut self, replica: usize, change: Change) {

@@ -2,7 +2,7 @@ use super::*;
 
 #[test]
 fn malformed_run_id_is_ignored() {
-    let run_id = |id: &str| Identity { server: id.into(), client_id: 1, standalone: true }.run_id();
+    let run_id = |id: &str| run_id(&format!("run_id:{id}\r\n"));
     assert_eq!(run_id("00000000000000ff0123456789abcdef01234567"), Some(RunId(255)));
     for malformed in ["", "12", "not a number at all", "0000000000000000000"] {
         assert_eq!(run_id(malformed), None, "{malformed:?}");

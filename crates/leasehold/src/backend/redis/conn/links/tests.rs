@@ -9,6 +9,7 @@ fn session(run_id: u64) -> Arc<Session> {
     let identity = Identity { server: format!("{run_id:016x}"), client_id: 1, standalone: true };
     Arc::new(Session::new(
         Arc::new(FredTransport(fred::clients::Client::default(), None)),
+        Some(RunId(run_id)),
         Some(identity),
         clock::now(),
     ))
@@ -22,8 +23,8 @@ fn connected() -> (Links, Arc<Session>, Arc<Session>) {
     let links = Links::new(None, Arc::default(), Clock::System);
     let background = session(1);
     let foreground = session(1);
-    links.install(Link::Background, &background, false);
-    links.install(Link::Foreground, &foreground, false);
+    links.install(Link::Background, &background, false, || {});
+    links.install(Link::Foreground, &foreground, false, || {});
     (links, background, foreground)
 }
 
@@ -50,7 +51,7 @@ fn stalled_link_falls_back_once_the_other_has_replied() {
 fn requests_go_to_the_process_that_was_reached_last() {
     let (links, background, _) = connected();
     let promoted = session(2);
-    links.install(Link::Foreground, &promoted, false);
+    links.install(Link::Foreground, &promoted, false, || {});
     assert!(picks(&links, Link::Background, &promoted));
     assert!(background.superseded.notified().now_or_never().is_some());
 }
@@ -62,15 +63,16 @@ fn without_an_identity_a_reconnect_makes_the_other_link_reconnect_once() {
         Arc::new(Session::new(
             Arc::new(FredTransport(fred::clients::Client::default(), None)),
             None,
+            None,
             clock::now(),
         ))
     });
-    links.install(Link::Background, &background, false);
-    links.install(Link::Foreground, &first, false);
+    links.install(Link::Background, &background, false, || {});
+    links.install(Link::Foreground, &first, false, || {});
     assert!(background.superseded.notified().now_or_never().is_none());
-    links.install(Link::Foreground, &second, false);
+    links.install(Link::Foreground, &second, false, || {});
     assert!(background.superseded.notified().now_or_never().is_some());
-    links.install(Link::Background, &third, true);
+    links.install(Link::Background, &third, true, || {});
     assert!(second.superseded.notified().now_or_never().is_none());
 }
 
@@ -89,8 +91,8 @@ fn a_blocked_foreground_runtime_does_not_raise_the_round_trip() {
 fn links_that_keep_disagreeing_settle_on_the_background_link() {
     let (links, _, _) = connected();
     let background = session(2);
-    links.install(Link::Background, &background, false);
-    links.install(Link::Foreground, &session(3), true);
+    links.install(Link::Background, &background, false, || {});
+    links.install(Link::Foreground, &session(3), true, || {});
     assert!(picks(&links, Link::Foreground, &background));
     assert!(background.superseded.notified().now_or_never().is_none());
 }

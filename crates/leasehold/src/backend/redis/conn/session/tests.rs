@@ -9,6 +9,7 @@ fn an_overdue_request_stalls_the_connection_only_if_nothing_arrived_since() {
     let session = Session::new(
         Arc::new(FredTransport(fred::clients::Client::default(), None)),
         None,
+        None,
         Moment::from_micros(1),
     );
     let sent = session.last_reply();

@@ -51,19 +51,19 @@ struct Gate {
     reserved: u64,
     reserved_earlier: u64,
     /// The new holds that wait for the replicas.
-    unconfirmed: u64,
+    unacknowledged: u64,
 }
 
 /// Counts a new hold against its link's window, until it is dropped.
-pub(super) struct Unconfirmed<'a> {
+pub(super) struct Unacknowledged<'a> {
     admission: &'a Admission,
     link: Link,
 }
 
-impl Drop for Unconfirmed<'_> {
+impl Drop for Unacknowledged<'_> {
     fn drop(&mut self) {
         let mut gates = self.admission.gates.lock();
-        gates.of(self.link).unconfirmed -= 1;
+        gates.of(self.link).unacknowledged -= 1;
         self.admission.wake_waiters(gates);
     }
 }
@@ -74,9 +74,9 @@ impl Gate {
         if crate::base::overload_control::is_disabled() {
             return true;
         }
-        // An overloaded server must catch up with the confirmations. A slow replica alone must not stop new calls.
-        let unconfirmed = if self.window.are_replies_late() { self.unconfirmed } else { 0 };
-        self.window.room() > self.reserved + self.reserved_earlier + unconfirmed
+        // An overloaded server must catch up with the acknowledgements. A slow replica alone must not stop new calls.
+        let unacknowledged = if self.window.are_replies_late() { self.unacknowledged } else { 0 };
+        self.window.room() > self.reserved + self.reserved_earlier + unacknowledged
     }
 
     /// Returns `true` if the gate needs its monitor. Below the floor, a window has room whatever happens.
@@ -177,9 +177,9 @@ impl Admission {
         self.count(self.gates.lock(), link);
     }
 
-    pub(super) fn count_unconfirmed(&self, link: Link) -> Unconfirmed<'_> {
-        self.gates.lock().of(link).unconfirmed += 1;
-        Unconfirmed { admission: self, link }
+    pub(super) fn count_unacknowledged(&self, link: Link) -> Unacknowledged<'_> {
+        self.gates.lock().of(link).unacknowledged += 1;
+        Unacknowledged { admission: self, link }
     }
 
     fn count(&self, mut gates: MutexGuard<'_, Gates>, link: Link) {

@@ -1,24 +1,6 @@
 //! What the wait costs, and the clients that do not pay it.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
-use parking_lot::Mutex;
-
 use super::*;
-
-type Requests = Arc<Mutex<BTreeMap<String, usize>>>;
-
-/// Counts the process's commands by name from now on.
-fn count_requests(f: &Fixture) -> Requests {
-    let requests = Requests::default();
-    let counts = requests.clone();
-    f.world.network().on_request(f.process.host, move |name| {
-        *counts.lock().entry(String::from_utf8_lossy(name).into_owned()).or_default() += 1;
-        None
-    });
-    requests
-}
 
 /// Acquires, is refused, hands over and renews. Returns how long the first acquisition and the hand-over took.
 async fn use_lock(f: &Fixture, builder: crate::ClientBuilder) -> [Duration; 2] {
@@ -37,7 +19,7 @@ async fn use_lock(f: &Fixture, builder: crate::ClientBuilder) -> [Duration; 2] {
 }
 
 #[test]
-fn a_server_without_replicas_gets_only_one_more_request_every_few_seconds() {
+fn a_server_without_replicas_gets_only_one_more_reading_of_info() {
     let runs = Mutex::new(Vec::new());
     for ack in [None, Some(Ack::none())] {
         Fixture::run(Standalone, async |f| {
@@ -50,7 +32,7 @@ fn a_server_without_replicas_gets_only_one_more_request_every_few_seconds() {
     }
     let [(infos, by_default), (other_infos, turned_off)] = &runs.into_inner()[..] else { panic!("two runs") };
     assert_eq!(by_default, turned_off);
-    assert_eq!(infos - other_infos, 7);
+    assert_eq!(infos - other_infos, 1);
 }
 
 #[test]
@@ -73,7 +55,7 @@ fn a_refused_call_waits_for_the_replicas_only_while_they_are_overdue() {
 }
 
 #[test]
-fn the_client_says_once_that_distant_replicas_slow_it_down() {
+fn the_client_warns_once_that_distant_replicas_limit_a_lock() {
     for (delay, messages) in [(ms(15), 0), (ms(30), 1)] {
         Fixture::run(OneAddress, async |f| {
             let lock = used_lock(&f).await;
@@ -81,7 +63,7 @@ fn the_client_says_once_that_distant_replicas_slow_it_down() {
             for _ in 0..50 {
                 time_acquisition(&lock).await;
             }
-            assert_eq!(logged("ms to each acquisition"), messages);
+            assert_eq!(logged("holds a second"), messages);
         });
     }
 }
@@ -123,5 +105,17 @@ fn a_quorum_does_not_wait_for_the_replicas_of_its_members() {
         sleep(LEASE).await;
         release(guard).await;
         assert_eq!(requests.lock().get("WAIT"), None);
+    });
+}
+
+#[test]
+fn a_slow_server_is_not_blamed_on_its_replica() {
+    Fixture::run(OneAddress, async |f| {
+        let lock = used_lock(&f).await;
+        f.world.network().machines[0].request_delay = ms(40);
+        for _ in 0..50 {
+            time_acquisition(&lock).await;
+        }
+        assert_eq!(logged("to each acquisition"), 0);
     });
 }

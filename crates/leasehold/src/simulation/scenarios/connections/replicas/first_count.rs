@@ -66,17 +66,25 @@ fn a_silent_sentinel_delays_a_new_client_by_a_limited_time() {
 
 #[test]
 fn a_restarted_primary_does_not_inherit_a_lowered_count() {
-    Fixture::run(OneAddress, async |mut f| {
-        let lock = used_lock(&f).await;
-        f.freeze(1..2, true);
-        assert_takes(&lock, PAUSE).await;
-        f.freeze(1..2, false);
-        f.deployment.restart(0, Duration::ZERO, true).await;
-        sleep(MOMENT).await;
-        delay_replica(&f, MOMENT * 4);
-        let _guard = hold(&lock).await;
-        assert!(f.has(1, NAME));
-    });
+    for denied in [&[][..], &["CLIENT"]] {
+        Fixture::run(OneAddress, async |mut f| {
+            f.server(0, |server| server.set_denied(denied));
+            let lock = used_lock(&f).await;
+            // Each relapse prolongs the time for which the count stays down.
+            for _ in 0..2 {
+                sleep(SECOND * 15).await;
+                f.freeze(1..2, true);
+                assert_takes(&lock, PAUSE).await;
+                f.freeze(1..2, false);
+            }
+            f.deployment.restart(0, Duration::ZERO, true).await;
+            f.server(0, |server| server.set_denied(denied));
+            sleep(SECOND * 2).await;
+            delay_replica(&f, MOMENT * 4);
+            let _guard = hold(&lock).await;
+            assert!(f.has(1, NAME));
+        });
+    }
 }
 
 #[test]

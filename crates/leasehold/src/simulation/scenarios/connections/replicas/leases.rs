@@ -52,3 +52,13 @@ fn a_lost_replica_puts_no_hold_with_the_default_lease_at_risk() {
         assert_eq!((logged(FALL), logged("a renewal failed")), (1, 0));
     });
 }
+
+#[test]
+fn a_fixed_lease_gets_no_such_warning() {
+    Fixture::run(OneAddress, async |f| {
+        let guard = hold(&unused_lock(&f).await.fixed(SECOND * 10).unwrap()).await;
+        sleep(SECOND * 5).await;
+        guard.confirm().await.unwrap();
+        assert_eq!(logged("lease is so short"), 0);
+    });
+}

@@ -11,7 +11,11 @@ mod restricted;
 mod rising;
 mod witnesses;
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use leasehold_model::Mode;
+use parking_lot::Mutex;
 
 use super::*;
 use crate::simulation::world::Layout::OneAddress;
@@ -62,6 +66,19 @@ async fn assert_takes(lock: &Lock, expected: Duration) {
 /// Returns the count of the lock's primary. Unlike `health`, this sends nothing that could change it.
 fn count(lock: &Lock) -> u32 {
     lock.driver.context.backend.status(&lock.spec.keys).replicas.unwrap_or(0)
+}
+
+type Requests = Arc<Mutex<BTreeMap<String, usize>>>;
+
+/// Counts the process's commands by name from now on.
+fn count_requests(f: &Fixture) -> Requests {
+    let requests = Requests::default();
+    let counts = requests.clone();
+    f.world.network().on_request(f.process.host, move |name| {
+        *counts.lock().entry(String::from_utf8_lossy(name).into_owned()).or_default() += 1;
+        None
+    });
+    requests
 }
 
 fn logged(text: &str) -> usize {

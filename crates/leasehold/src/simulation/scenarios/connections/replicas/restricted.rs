@@ -39,7 +39,7 @@ fn the_client_uses_wait_once_it_is_allowed() {
 }
 
 #[test]
-fn hidden_replicas_are_counted_within_a_moment() {
+fn hidden_replicas_are_counted_by_a_short_trial() {
     for (layout, replicas) in [(Standalone, 0), (OneAddress, 1)] {
         for reply in UNCLEAR_REPLIES {
             Fixture::run(layout, async |f| {
@@ -48,7 +48,8 @@ fn hidden_replicas_are_counted_within_a_moment() {
                 // An acquisition that waits for a replica opens a connection, and needs about ten round trips.
                 let usual = if replicas == 0 { ms(4) } else { ms(20) };
                 let elapsed = time_acquisition(&lock).await;
-                assert!(elapsed <= usual + MOMENT, "{elapsed:?} with {reply:?}");
+                let trial = if reply.is_empty() { MOMENT } else { ms(170) };
+                assert!(elapsed <= usual + trial, "{elapsed:?} with {reply:?}");
                 assert_eq!(count(&lock), replicas);
             });
         }
@@ -82,7 +83,7 @@ fn a_server_that_hides_its_replicas_and_denies_wait_works() {
 fn a_proxy_may_refuse_info_with_any_text() {
     Fixture::run(OneAddress, async |f| {
         let refusals = std::iter::repeat(Fault::Fail("Command is not supported"));
-        f.tap().plans.push(("replication", Box::new(refusals)));
+        f.tap().plans.push(("info", Box::new(refusals)));
         assert_eq!(count(&used_lock(&f).await), 1);
     });
 }
@@ -93,5 +94,50 @@ fn a_distant_hidden_replica_is_counted_at_once_if_the_sentinels_list_it() {
         f.server(0, |server| server.set_replication_info(Some("")));
         delay_replica(&f, MOMENT * 3);
         assert_eq!(count(&used_lock(&f).await), 1);
+    });
+}
+
+/// Dragonfly checks its replicas only every 100 ms.
+#[test]
+fn a_replica_that_is_not_described_has_over_100_ms_for_the_first_trial() {
+    Fixture::run(OneAddress, async |f| {
+        f.server(0, |server| server.set_replication_info(Some(UNCLEAR_REPLIES[1])));
+        delay_replica(&f, ms(110));
+        assert_eq!(count(&used_lock(&f).await), 1);
+    });
+}
+
+#[test]
+fn once_wait_has_worked_only_a_denial_turns_it_off() {
+    Fixture::run(OneAddress, async |f| {
+        let lock = used_lock(&f).await;
+        f.server(0, |server| server.set_failure(Some(("WAIT", "ERR upstream failure"))));
+        assert_fails(lock.no_wait().acquire().await, Unavailable, "upstream failure");
+        f.server(0, |server| server.set_failure(None));
+        delay_replica(&f, MOMENT * 4);
+        let guard = lock.acquire().await.unwrap();
+        assert!(f.has(1, NAME) && count(&lock) == 1);
+        release(guard).await;
+
+        f.server(0, |server| server.set_denied(&["WAIT"]));
+        assert_takes(&lock, Duration::ZERO).await;
+        assert_eq!((count(&lock), logged(CANNOT_WAIT)), (0, 1));
+    });
+}
+
+#[test]
+fn an_idle_client_sends_only_pings_to_a_server_that_hides_its_replicas_and_then_counts_again() {
+    Fixture::run(Standalone, async |f| {
+        f.server(0, |server| server.set_replication_info(Some("")));
+        let lock = used_lock(&f).await;
+        sleep(SECOND * 40).await;
+        let requests = count_requests(&f);
+        let replica = add_replica(&f);
+        sleep(SECOND * 120).await;
+        assert_eq!(requests.lock().keys().collect::<Vec<_>>(), ["PING"]);
+
+        f.world.network().machines[replica].replication_delay = ms(50);
+        let _guard = hold(&lock).await;
+        assert!(f.has(replica, NAME) && count(&lock) == 1);
     });
 }

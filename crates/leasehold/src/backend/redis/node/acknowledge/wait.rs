@@ -1,18 +1,19 @@
 //! Waits for the counted replicas after a batch, and lowers the count if some stay away.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use fred::error::Error;
 use fred::types::Value;
-use tracing::{info, warn};
+use tracing::warn;
 
+use super::connection::{AckConnection, read_wait, wait_command};
 use super::{note_refused_wait, until_counted, witness};
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
-use crate::backend::redis::node::ack_connection::{AckConnection, read_wait, wait_command};
-use crate::backend::redis::node::hazards::is_new;
+use crate::backend::redis::node::process::Process;
 use crate::backend::redis::node::state::NodeState;
+use crate::backend::redis::node::warnings::is_new;
 use crate::base::Moment;
-use crate::lease::RunId;
 use crate::types::Ack;
 
 /// The timeouts of a batch's `WAIT` commands. A single long one would also expire while the primary itself is frozen.
@@ -24,7 +25,7 @@ const STEPS: [Duration; 4] = [
 ];
 
 /// The time for all steps and the confirmation.
-pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(2).saturating_add(witness::TIME_LIMIT);
+pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(2).saturating_add(witness::TIME_LIMIT);
 
 /// A replica is slow if it misses the first two steps.
 pub(super) const SLOW_WAIT: Duration = Duration::from_millis(500);
@@ -32,43 +33,43 @@ pub(super) const SLOW_WAIT: Duration = Duration::from_millis(500);
 /// Slow waits in a row lower the count once they add up to this time.
 const MAX_SLOW_TIME: Duration = Duration::from_secs(10);
 
-/// The client says so once if replicas add this much to [`COSTLY_WAITS`] batches in a row.
+/// The client warns once if replicas add this much to [`COSTLY_WAITS`] batches in a row.
 const COSTLY_WAIT: Duration = Duration::from_millis(20);
 const COSTLY_WAITS: u32 = 16;
 
 /// The latest waits on one primary.
 #[derive(Default)]
-pub(crate) struct History {
+pub(super) struct History {
     slow_time: Duration,
     costly_waits: u32,
 }
 
 /// The wait of one batch.
-pub(crate) struct Wait<'a> {
+pub(super) struct Wait<'a> {
     state: &'a NodeState,
-    server: Option<RunId>,
+    process: Arc<Process>,
     required: u32,
     started: Moment,
 }
 
 impl<'a> Wait<'a> {
     /// Returns `None` if the count has fallen to 0 since the batch's jobs were submitted.
-    pub(crate) async fn begin(state: &'a NodeState, connection: &AckConnection) -> Result<Option<Self>> {
+    pub(super) async fn begin(state: &'a NodeState, connection: &AckConnection) -> Result<Option<Self>> {
         if !connection.is_current(state) {
-            // The address has moved to another process, which would never confirm the holds that the links acquire.
+            // The address has moved to another process, which would never acknowledge the holds that the links acquire.
             state.links.note_demotion();
         }
-        let (server, required) = until_counted(state, state.config.command_timeout).await?;
-        Ok((required > 0).then(|| Self { state, server, required, started: state.clock.now() }))
+        let (process, required) = until_counted(state, state.config.command_timeout).await?;
+        Ok((required > 0).then(|| Self { state, process, required, started: state.clock.now() }))
     }
 
     /// Returns the `WAIT` that ends the batch's pipeline.
-    pub(crate) fn first_step(&self) -> Ack {
+    pub(super) fn first_step(&self) -> Ack {
         Ack::replicas(self.required).timeout(STEPS[0])
     }
 
     /// Continues from the `reply` to the first step. Succeeds if the replicas that count afterwards have the batch.
-    pub(crate) async fn finish(
+    pub(super) async fn finish(
         self,
         connection: &mut AckConnection,
         mut reply: Result<Value, Error>,
@@ -81,7 +82,7 @@ impl<'a> Wait<'a> {
         loop {
             let replicas = match read_wait(state, ack, &reply) {
                 Err(error) if error.kind == BackendErrorKind::Unsupported => {
-                    note_refused_wait(state, self.server, &error);
+                    note_refused_wait(state, &self.process, &error);
                     return Ok(());
                 }
                 acknowledged => acknowledged?.replicas,
@@ -90,7 +91,7 @@ impl<'a> Wait<'a> {
                 self.note_success(missed, history);
                 return Ok(());
             }
-            state.replicas.set_overdue(true);
+            self.process.replicas.set_overdue(true);
             missed += ack.limit();
             // Some servers reply before the timeout.
             state.clock.sleep_until(self.started + missed).await;
@@ -109,16 +110,20 @@ impl<'a> Wait<'a> {
     fn note_success(&self, missed: Duration, history: &mut History) {
         let state = self.state;
         let elapsed = state.clock.now().since(self.started);
-        state.replicas.set_overdue(false);
+        self.process.replicas.set_overdue(false);
         *state.ack_delay.lock() = elapsed;
         history.slow_time = if missed >= SLOW_WAIT { history.slow_time + elapsed } else { Duration::ZERO };
-        let added = elapsed.saturating_sub(state.links.round_trip());
+        // A busy server or client delays the replies on the other connections too.
+        let added = elapsed.saturating_sub(state.links.latest_delay().max(state.links.round_trip()));
         history.costly_waits = if added > COSTLY_WAIT { history.costly_waits.saturating_add(1) } else { 0 };
         if history.costly_waits == COSTLY_WAITS && is_new(&state.reported.costly_replicas) {
-            info!(
+            warn!(
                 server = state.address(),
-                "waiting for the replicas adds about {} ms to each acquisition; that includes replicas in other regions",
-                added.as_millis()
+                "waiting for the slowest replica adds about {} ms to each acquisition, so one lock serves at most {:.0} \
+                 holds a second; move or detach a distant replica, turn off the server's io-threads, or use \
+                 `?replicas=0` and fence your writes",
+                added.as_millis(),
+                elapsed.as_secs_f64().recip(),
             );
         }
     }
@@ -133,7 +138,7 @@ impl<'a> Wait<'a> {
             );
             BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message)
         })?;
-        state.replicas.lower(self.server, replicas, state.clock.now());
+        self.process.replicas.lower(replicas, state.clock.now());
         *history = History::default();
         warn!(
             server,

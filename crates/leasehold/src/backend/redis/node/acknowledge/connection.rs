@@ -9,17 +9,20 @@ use std::time::Duration;
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
 
-use super::destination::Destination;
-use super::state::NodeState;
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_demotion, is_reply};
 use crate::backend::redis::codec::request;
 use crate::backend::redis::conn::connection::{info_field, to_bytes};
 use crate::backend::redis::conn::transport::Command;
-use crate::backend::redis::conn::{Connection, Identity, Link, Purpose};
+use crate::backend::redis::conn::{Connection, Endpoint, Link, Purpose};
+use crate::backend::redis::node::destination::Destination;
+use crate::backend::redis::node::state::NodeState;
 use crate::backend::redis::scripts::SCRIPTS;
 use crate::lease::RunId;
 use crate::types::Ack;
+
+/// The most connections that one attempt opens, if the address also leads to replicas.
+const MAX_OPENS: usize = 8;
 
 pub(crate) struct AckConnection {
     connection: Connection,
@@ -37,15 +40,38 @@ impl AckConnection {
             return Ok(current);
         }
         // During an outage, only the background link tries to connect.
-        state.session(Link::Background, state.config.command_timeout).await?;
-        let (connection, handshake) = state.open(Purpose::Commands).await?;
+        let address =
+            state.session(Link::Background, state.config.command_timeout).await?.client.resolved_address();
+        let mut endpoint = state.endpoint.clone();
+        for _ in 0..MAX_OPENS {
+            let mut opened = Self::open(state, &endpoint).await?;
+            if opened.run_id == state.links.run_id() || !opened.reaches_replica(state).await? {
+                return Ok(opened);
+            }
+            // A host name may keep giving the replica's address first. Behind a load balancer, only another attempt helps.
+            endpoint = address.map_or(endpoint, |address| state.endpoint.pinned(address));
+        }
+        let message =
+            format!("new connections to {} reach a replica; use an address of the primary", state.address());
+        Err(BackendError::not_applied(BackendErrorKind::Unavailable, message))
+    }
+
+    async fn open(state: &NodeState, endpoint: &Endpoint) -> Result<Self> {
+        let (connection, handshake) = state.open_at(endpoint, Purpose::Commands).await?;
         Ok(Self {
-            destination: state.destinations.add(&connection, handshake.identity.as_ref()),
+            destination: state.destinations.add(&connection, handshake.run_id),
             connection,
-            run_id: handshake.identity.as_ref().and_then(Identity::run_id),
+            run_id: handshake.run_id,
             is_kvrocks: info_field(&handshake.info, "kvrocks_version:").is_some(),
             is_reusable: true,
         })
+    }
+
+    async fn reaches_replica(&mut self, state: &NodeState) -> Result<bool> {
+        let mut replies =
+            self.send(state, vec![("INFO", to_bytes(&["replication"]))], Duration::ZERO).await?;
+        let info = replies.pop().and_then(|reply| reply.ok()?.into_string()).unwrap_or_default();
+        Ok(info_field(&info, "role:") == Some("slave"))
     }
 
     pub(super) fn is_reusable(&self) -> bool {
@@ -65,7 +91,7 @@ impl AckConnection {
     /// Kvrocks asks its replicas for an acknowledgement only when it sends them a write. It also skips a write that
     /// changes nothing, such as that of a renewal without an extension.
     pub(super) fn write_before_wait(&self, state: &NodeState) -> Option<Command> {
-        let keys = self.is_kvrocks.then(|| state.replicas.sample())??;
+        let keys = self.is_kvrocks.then(|| state.latest_call.keys())??;
         Some(request::probe(&keys, true).into_command(&SCRIPTS.probe, true))
     }
 
@@ -140,9 +166,14 @@ pub(super) fn read_wait(state: &NodeState, ack: Ack, reply: &Result<Value, Error
             let message = format!(
                 "{server} refuses {command} ({reason}); allow it, or turn off acknowledgement with `?replicas=0`"
             );
-            return Err(BackendError::maybe_applied(BackendErrorKind::Unsupported, message));
+            // A proxy can reply with any error while it replaces its primary.
+            let is_temporary = state.process().replicas.has_wait_worked() && !reason.starts_with("NOPERM");
+            let kind =
+                if is_temporary { BackendErrorKind::Unavailable } else { BackendErrorKind::Unsupported };
+            return Err(BackendError::maybe_applied(kind, message));
         }
     };
+    state.process().replicas.note_wait_worked();
     let replicas = replicas.try_into().map_err(|_| BackendError::unexpected_reply(command))?;
     Ok(Acknowledged { replicas, lacks_fsync: on_disk < 1 })
 }

@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use fred::types::Value;
 
-use super::state::NodeState;
-use super::{acknowledge, replicas, tracking};
+use super::{batches, decide};
 use crate::backend::api::{
     BackendError, Change, ChangeReply, Claim, Ownership, Proclaim, Renew, Reply, Result, SlotReply,
     SlotRequest, Timeout,
 };
 use crate::backend::redis::codec::{Args, reply, request, slot};
 use crate::backend::redis::conn::{Link, Session};
+use crate::backend::redis::node::state::NodeState;
+use crate::backend::redis::node::tracking;
 use crate::backend::redis::scripts::{SCRIPTS, Script};
 use crate::base::{Keys, Kind, metrics};
 
@@ -35,7 +36,7 @@ enum Path {
 
 impl Path {
     async fn choose(state: &NodeState, keys: &Keys, link: Link, limit: Timeout) -> Result<Self> {
-        let waits = replicas::decide(state, keys, link, limit.overdue_after).await?;
+        let waits = decide(state, keys, link, limit.overdue_after).await?;
         Ok(if waits { Self::Acknowledged } else { Self::Direct(link) })
     }
 }
@@ -49,7 +50,7 @@ struct Answer {
     session: Option<Arc<Session>>,
 }
 
-pub(super) async fn claim(
+pub(crate) async fn claim(
     state: &NodeState,
     request: Claim<'_>,
     timeout: Timeout,
@@ -64,7 +65,7 @@ pub(super) async fn claim(
 }
 
 /// Runs on the same connection as `WAIT`, because a later renewal would not show that a new primary has the value.
-pub(super) async fn proclaim(
+pub(crate) async fn proclaim(
     state: &NodeState,
     request: Proclaim<'_>,
     timeout: Timeout,
@@ -78,7 +79,7 @@ pub(super) async fn proclaim(
     require(&acknowledged, reply.body).map(|_| reply)
 }
 
-pub(super) async fn renew(
+pub(crate) async fn renew(
     state: &NodeState,
     batch: &[Renew],
     timeout: Timeout,
@@ -90,9 +91,6 @@ pub(super) async fn renew(
     let args = || if updates_order { request::renew_numbered(batch) } else { request::renew(batch) };
     // Uses the connection that tracks the keys, so that the server does not report the renewal as a change.
     let path = Path::choose(state, &first.keys, Link::Background, timeout).await?;
-    if path == Path::Acknowledged {
-        replicas::warn_of_short_lease(state, batch);
-    }
     let Answer { value, acknowledged, session } = call(state, path, script, timeout, lookup, args).await?;
     for request in reply::stop_requests(&value, batch) {
         state.pushes.notify(request);
@@ -103,9 +101,6 @@ pub(super) async fn renew(
             state.close_if_shifted(session, error);
         }
     })?;
-    if results.iter().any(|result| matches!(result, Ok(Ownership::NotHeld(_)))) {
-        state.eviction.note_vanished_hold();
-    }
     if lookup != Lookup::Target {
         tracking::track(state, batch, &results);
     }
@@ -116,7 +111,7 @@ pub(super) async fn renew(
 ///
 /// A later renewal could not acknowledge it, because a new primary may have the hold with its old share. The change
 /// therefore runs on the same connection as `WAIT`. A repeated change writes nothing, so a renewal follows it.
-pub(super) async fn upgrade(
+pub(crate) async fn upgrade(
     state: &NodeState,
     request: Change<'_>,
     limit: Duration,
@@ -126,7 +121,7 @@ pub(super) async fn upgrade(
         state.encoder.change(&request).into_command(&SCRIPTS.change, true),
         request::renew(&renewal).into_command(&SCRIPTS.of(request.keys.kind()).renew, true),
     ];
-    let sent = acknowledge::submit(state, commands, true, limit).await?;
+    let sent = batches::submit(state, commands, true, limit).await?;
     let [changed, renewed] =
         <[_; 2]>::try_from(sent.replies).map_err(|_| BackendError::unexpected_reply("change"))?;
     metrics::script_call(SCRIPTS.change.name, changed.is_ok());
@@ -144,7 +139,7 @@ pub(super) async fn upgrade(
 
 /// Counts an attempt or closes a slot. A later renewal could not acknowledge the record, because a new primary may have
 /// the hold without it.
-pub(super) async fn slot(
+pub(crate) async fn slot(
     state: &NodeState,
     request: SlotRequest<'_>,
     timeout: Duration,
@@ -163,7 +158,7 @@ pub(super) async fn slot(
 
 /// Fails if the server would refuse a write. With acknowledgement, success also shows that the replicas have every
 /// earlier write of this server.
-pub(super) async fn probe(state: &NodeState, keys: &Keys, timeout: Duration) -> Result<()> {
+pub(crate) async fn probe(state: &NodeState, keys: &Keys, timeout: Duration) -> Result<()> {
     let path = Path::choose(state, keys, state.links.nearest(), timeout.into()).await?;
     let args = || request::probe(keys, path == Path::Acknowledged);
     call(state, path, &SCRIPTS.probe, timeout.into(), Lookup::Normal, args).await?.acknowledged
@@ -203,7 +198,7 @@ async fn call(
             let sent = session.client.send_pipeline(commands, state.adapt(limit.overdue_after)).await;
             (sent.map_err(|error| state.failed(&error))?, Ok(()))
         } else {
-            let sent = acknowledge::submit(state, commands, true, limit.overdue_after + limit.grace).await?;
+            let sent = batches::submit(state, commands, true, limit.overdue_after + limit.grace).await?;
             (sent.replies, sent.acknowledged)
         };
         let result = replies.pop().ok_or_else(|| BackendError::unexpected_reply(script.name))?;

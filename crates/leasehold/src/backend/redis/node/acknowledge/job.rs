@@ -11,13 +11,13 @@ use crate::backend::redis::conn::transport::Command;
 use crate::backend::redis::scripts::SCRIPTS;
 
 /// A new hold whose caller waits until the replicas have it.
-pub(super) struct Confirmation {
+pub(crate) struct NewHold {
     pub(super) hold: Renew,
     pub(super) caller: oneshot::Sender<Result<Ownership>>,
 }
 
 /// Commands for the next batch.
-pub(super) struct Job {
+pub(crate) struct Job {
     pub(super) commands: Vec<Command>,
     /// The commands write, so the batch must end with `WAIT`.
     pub(super) writes: bool,
@@ -54,9 +54,9 @@ pub(super) fn merge_probes(jobs: &mut Vec<Job>) {
 }
 
 #[derive(Clone)]
-pub(super) struct Replies {
+pub(crate) struct Replies {
     /// One reply per command.
-    pub(super) replies: Vec<Result<Value, Error>>,
+    pub(crate) replies: Vec<Result<Value, Error>>,
     /// Whether enough replicas have the writes.
     pub(super) acknowledged: Result<()>,
 }

@@ -1,6 +1,6 @@
-//! The task that sends the calls which wait for replicas.
+//! Sends the calls that wait for replicas.
 //!
-//! Claims and renewals use a [connection of their own](super::ack_connection), in batches with one `WAIT` at the end. Both
+//! Claims and renewals use a [connection of their own](super::connection), in batches with one `WAIT` at the end. Both
 //! scripts write whenever they succeed. Replication is ordered, so an acknowledged renewal also proves that the replicas
 //! have the acquisition before it.
 
@@ -12,20 +12,20 @@ use fred::types::Value;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
-use super::ack_connection::{AckConnection, Acknowledged, read_wait, wait_command};
-use super::ack_job::{Job, Replies, merge_probes};
-use super::replicas::wait::{History, LONGEST_WAIT, Wait};
-use super::state::NodeState;
+use super::connection::{AckConnection, Acknowledged, read_wait, wait_command};
+use super::job::{Job, Replies, merge_probes};
+use super::wait::{History, LONGEST_WAIT, Wait};
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
 use crate::backend::redis::conn::Link;
 use crate::backend::redis::conn::transport::Command;
+use crate::backend::redis::node::state::NodeState;
 use crate::types::Ack;
 
 /// The most jobs in one batch, which bounds the time until its replies arrive.
 const MAX_JOBS: usize = 4_096;
 
 /// Sends `commands` with the next batch. If the future is dropped before that batch begins, they are not sent.
-pub(super) async fn submit(
+pub(crate) async fn submit(
     state: &NodeState,
     commands: Vec<Command>,
     writes: bool,
@@ -48,7 +48,7 @@ pub(super) fn time_limit(state: &NodeState, limit: Duration) -> Duration {
 }
 
 /// Sends one batch after another, until the node is closed.
-pub(super) async fn run(state: Arc<NodeState>, mut queue: mpsc::UnboundedReceiver<Job>) {
+pub(crate) async fn run(state: Arc<NodeState>, mut queue: mpsc::UnboundedReceiver<Job>) {
     let work = async {
         let mut open = None;
         let mut jobs = Vec::new();
@@ -130,7 +130,7 @@ async fn send_batch(
 }
 
 /// Fails if the server does not offer the command that `ack` needs.
-pub(super) async fn verify_support(state: &NodeState, ack: Ack) -> Result<()> {
+pub(crate) async fn verify_support(state: &NodeState, ack: Ack) -> Result<()> {
     // Kvrocks refuses a count of 0. Without a write, the command has nothing to wait for on a server with a replica.
     let ack = Ack { replicas: ack.replicas.min(1), ..ack.timeout(Duration::from_millis(1)) };
     let (command, arguments) = wait_command(ack);
