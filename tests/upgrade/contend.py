@@ -31,18 +31,13 @@ def wait_for_waiters(command, name, count):
     wait_until(are_queued, f"{name} has {count} waiters")
 
 
-def has_retention(command):
-    return b"--retention" in subprocess.check_output([command, "run", "--help"])
-
-
 def contend(name, options, callers):
     """Queues the callers in order, each a command and its job's exit code. Returns the indexes of the jobs that ran."""
     LOG.unlink(missing_ok=True)
     processes = []
     for index, (command, _) in enumerate(callers):
         # With this lease, a waiter cannot get the lock in time through an expiry.
-        own = [option for option in options if not option.startswith("--retention") or has_retention(command)]
-        arguments = [command, "-q", "run", name, "--ttl=10m", *own, "--", "sh", "-c", JOB, str(index)]
+        arguments = [command, "-q", "run", name, "--ttl=10m", *options, "--", "sh", "-c", JOB, str(index)]
         processes.append(subprocess.Popen(arguments, stdin=subprocess.PIPE, bufsize=0))
         wait_until(LOG.exists, "the first job starts")
         wait_for_waiters(command, name, index)

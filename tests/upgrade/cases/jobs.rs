@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use super::super::named_slot;
 use super::{HOUR, enqueue, first, second, with_clients};
 
 /// Returns the same named slot for both versions, with a limit of attempts and a delay between them.
 fn slots(attempts: u32, delay: Duration) -> (first::jobs::Slot, second::jobs::Slot) {
-    let a = named_slot::first("2031-05").attempts(attempts).unwrap();
-    let b = named_slot::second("2031-05").attempts(attempts).unwrap();
+    let a = first::jobs::Slot::named("2031-05", 24 * HOUR).unwrap().attempts(attempts).unwrap();
+    let b = second::jobs::Slot::named("2031-05", 24 * HOUR).unwrap().attempts(attempts).unwrap();
     (a.retry_after(delay).unwrap(), b.retry_after(delay).unwrap())
 }
 
@@ -27,7 +26,8 @@ async fn a_success_closes_each_kind_of_slot() {
         ($library:ident, $time:expr) => {{
             use $library::jobs::{Schedule, Slot};
             let nightly = Schedule::new("30 2 * * *", "Europe/Berlin").unwrap();
-            let slots = [named_slot::$library("2031-05"), Slot::every(HOUR).unwrap(), Slot::cron(nightly)];
+            let named = Slot::named("2031-05", 24 * HOUR).unwrap();
+            let slots = [named, Slot::every(HOUR).unwrap(), Slot::cron(nightly)];
             slots.map(|slot| slot.at($time))
         }};
     }

@@ -93,8 +93,6 @@ local function unserved_reply(ctx, request, record, stored, outcome, holds, gran
     local reply =
       {'queued', ctx.now, more, grants, remaining, state, holder, metadata, who, ticket, rank, missing, subscribers}
     if ctx.kind == 'l' and not has_latch_ended(record, tonumber(ticket)) then
-      --@include mark_joined
-      mark_joined(ctx, record, tonumber(ticket))
       reply[#reply + 1] = redis.call('PTTL', ctx.name)
     end
     return outcome.failure or reply
@@ -155,7 +153,7 @@ local function wait_at_latch(ctx, request, record, stored, grants)
   if state == 'vanished' then
     require_writable(ctx.name)
     if request.ticket then
-      -- The caller stays queued until its release. A repeated request would otherwise conclude that it was served.
+      -- The caller stays queued until its release.
       local more = 0
       return {'void', ctx.now, more, grants}
     end

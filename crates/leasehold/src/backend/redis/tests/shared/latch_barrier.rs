@@ -75,9 +75,8 @@ async fn closing_a_latch_again_releases_its_previous_waiters() {
     assert!(matches!(check.body, AcquireReply::Queued { position: 0, .. }));
 }
 
-/// An older client opens a latch without setting `opened`.
 #[tokio::test]
-async fn served_waiter_passes_a_latch_that_opened_without_a_mark() {
+async fn served_waiter_passes_a_latch_only_if_the_mark_covers_its_ticket() {
     let server = TestServer::start().await;
     let keys = latch(&server);
     let mut client = Client::new(&server).await;
@@ -87,11 +86,10 @@ async fn served_waiter_passes_a_latch_that_opened_without_a_mark() {
     client.change(&keys, counter, ChangeOp::CountDown(1)).await.unwrap();
     let mut admin = server.admin().await;
     let waiters = keys.waiters().concat();
-    assert_eq!(admin_call(&mut admin, &["HDEL", &waiters, "opened"]).await.int(), 1);
     let recheck = async || client.acquire_share(&keys, waiter, OPEN, Mode::Wait(Some(ticket))).await.unwrap();
     expect_held(&recheck().await);
     // A server that has lost its last writes can still have the hash of an earlier latch.
-    admin_call(&mut admin, &["HSET", &waiters, "joined", "1000 2000", "opened", "3000"]).await;
+    admin_call(&mut admin, &["HSET", &waiters, "opened", "3000"]).await;
     assert!(matches!(recheck().await.body, AcquireReply::OwnerEnded));
 }
 
