@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use leasehold::{Client, ClientBuilder, ErrorKind, Outcome};
-use leasehold_testkit::{Fault, Proxy, Server, eventually, stats};
+use leasehold::{Client, ClientBuilder, ErrorKind, Outcome, Topology};
+use leasehold_testkit::{ACL_RULE, Fault, Proxy, Server, eventually, stats};
 use leasehold_tests::log::Log;
 use leasehold_tests::{acquire_free, client, ms, wait_for_waiters};
 
@@ -57,6 +57,45 @@ async fn unsupported_command_of_envoy_is_a_refusal() {
     });
     assert!(acquired.unwrap().is_held());
     assert_eq!(proxy.counts().faults, 1, "the client subscribed again");
+}
+
+/// Returns a proxy that reports cluster mode, as Envoy does whatever its servers are.
+fn claim_cluster_mode(server: &Server) -> Proxy {
+    let proxy = Proxy::to(server);
+    let info = format!("redis_version:7.0.15\r\nredis_mode:cluster\r\nrun_id:{}\r\n", "a".repeat(40));
+    answer(&proxy, &["INFO", "server"], &bulk(&info), usize::MAX);
+    proxy
+}
+
+#[tokio::test]
+async fn envoy_that_reports_cluster_mode_without_slots_is_a_proxy() {
+    let server = Server::start().await;
+    let proxy = claim_cluster_mode(&server);
+    let eager = builder(&proxy, &server).connect().await.unwrap();
+    let lazy = builder(&proxy, &server).connect_lazy().unwrap();
+    for client in [eager, lazy] {
+        eventually("the client detects the proxy", TIMEOUT, async || client.topology() == Topology::Proxy)
+            .await;
+        // The waiter opens another connection, on which the proxy reports cluster mode again.
+        let lock = client.lock("a").unwrap();
+        let guard = acquire_free(&lock).await;
+        let other = builder(&proxy, &server).connect().await.unwrap();
+        let waiting = other.lock("a").unwrap();
+        let (acquired, ()) = tokio::join!(waiting.acquire(), async {
+            wait_for_waiters(&lock, 1, TIMEOUT).await;
+            assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+        });
+        assert_eq!(acquired.unwrap().release().await.unwrap(), Outcome::Released);
+        assert_eq!(other.topology(), Topology::Proxy);
+        assert_eq!(client.primaries().await.unwrap().len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn cluster_that_denies_its_slot_map_is_not_a_proxy() {
+    let server = Server::builder().acl(&ACL_RULE.replace("+cluster|slots", "")).start().await;
+    let error = builder(&claim_cluster_mode(&server), &server).connect().await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Denied, "{error}");
 }
 
 /// fred gives the refusal of a renewed login to every call in flight on that connection.

@@ -49,6 +49,8 @@ pub(crate) struct Encoder {
     /// The start of every shard channel, up to the hash tag.
     shard_channel_prefix: String,
     is_cluster: AtomicBool,
+    /// Overrides `is_cluster`, which each new connection to a proxy that reports cluster mode sets again.
+    is_proxy: AtomicBool,
 }
 
 impl Encoder {
@@ -65,6 +67,7 @@ impl Encoder {
             shard_channel_prefix: format!("{channel}:{{"),
             channel: Mutex::new(channel),
             is_cluster: AtomicBool::new(false),
+            is_proxy: AtomicBool::new(false),
         }
     }
 
@@ -78,11 +81,15 @@ impl Encoder {
     }
 
     pub(crate) fn is_cluster(&self) -> bool {
-        self.is_cluster.load(Ordering::Relaxed)
+        self.is_cluster.load(Ordering::Relaxed) && !self.is_proxy.load(Ordering::Relaxed)
     }
 
     pub(crate) fn mark_cluster(&self) {
         self.is_cluster.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn set_proxy(&self, is_proxy: bool) {
+        self.is_proxy.store(is_proxy, Ordering::Relaxed);
     }
 
     /// Returns this client's shard channel for the locks with this hash tag. It names no server process, so a

@@ -165,6 +165,11 @@ impl RedisNode {
 
     pub(crate) fn mark_cluster(&self) {
         self.state.encoder.mark_cluster();
+        self.state.encoder.set_proxy(false);
+    }
+
+    pub(crate) fn mark_proxy(&self) {
+        self.state.encoder.set_proxy(true);
     }
 
     /// Tells a standalone server from a proxy. Returns `Auto` until the node has connected.

@@ -85,6 +85,8 @@ pub(super) async fn maintain(routes: &Routes) {
 }
 
 /// Reads the slot map from the first node that replies, and notifies the engine of the slots that have moved.
+///
+/// Also succeeds if the only known server turns out to be a proxy.
 pub(super) async fn reload(routes: &Routes, is_routine: bool) -> Result<()> {
     reload_in(&Mutex::default(), routes, is_routine).await
 }
@@ -92,6 +94,9 @@ pub(super) async fn reload(routes: &Routes, is_routine: bool) -> Result<()> {
 async fn reload_in(search: &Mutex<Search>, routes: &Routes, is_routine: bool) -> Result<()> {
     let result = read(search, routes, is_routine).await.map(|(from, ranges)| install(routes, &from, &ranges));
     if let Err(error) = &result {
+        if !is_cluster(routes) {
+            return Ok(());
+        }
         debug!(%error, "cannot read the cluster's slot map");
         routes.note_failure(error);
     }
@@ -205,7 +210,7 @@ async fn read_from(
     let arguments = to_bytes(&["SLOTS"]);
     let node = routes.shards.lock().get(&address).and_then(|shard| shard.opened().cloned());
     let reply = if let Some(node) = node.filter(|node| node.is_usable()) {
-        node.command("CLUSTER", arguments).await?
+        node.command("CLUSTER", arguments).await.map_err(|error| note_refusal(routes, &address, error))?
     } else {
         let spare = search.lock().spare.take_if(|(open, ..)| *open == address);
         let (connection, errors) = match spare {
@@ -216,14 +221,8 @@ async fn read_from(
             }
         };
         let limit = routes.connector.config.connect_timeout;
-        let reply = connection.client.send("CLUSTER", arguments, Some(limit)).await.map_err(|error| {
-            let refusals = ["cluster support disabled", "unknown command", "unsupported command"];
-            if refusals.iter().any(|refusal| error.details().contains(refusal)) {
-                let message = format!("{address} is not a cluster node; connect to it alone, with redis://");
-                return BackendError::not_applied(BackendErrorKind::Unsupported, message);
-            }
-            errors.command(&error)
-        })?;
+        let reply = connection.client.send("CLUSTER", arguments, Some(limit)).await;
+        let reply = reply.map_err(|error| note_refusal(routes, &address, errors.command(&error)))?;
         search.lock().spare = Some((address.clone(), connection, errors));
         reply
     };
@@ -233,6 +232,21 @@ async fn read_from(
         return Err(BackendError::not_applied(BackendErrorKind::Unavailable, message));
     }
     Ok((address, ranges))
+}
+
+/// Converts an error of `CLUSTER SLOTS`. If the only known server lacks that command, marks it as a proxy.
+///
+/// Envoy always reports cluster mode, and forwards the command to one of its servers, which can be standalone.
+fn note_refusal(routes: &Routes, address: &Address, error: BackendError) -> BackendError {
+    let refusals = ["cluster support disabled", "unknown command", "unsupported command"];
+    if !refusals.iter().any(|refusal| error.message.contains(refusal)) {
+        return error;
+    }
+    if let Map::Single(seed) = &*routes.map.borrow() {
+        seed.opened().inspect(|node| node.mark_proxy());
+    }
+    let message = format!("{address} is not a cluster node; connect to it alone, with redis://");
+    BackendError::not_applied(BackendErrorKind::Unsupported, message)
 }
 
 /// Replaces the map with the one that `from` reported. A slot that it does not list keeps its owner.
