@@ -364,6 +364,17 @@ impl Server {
         self.admin().await.call(&["CONFIG", "SET", "masterauth", &self.users().admin.password]).await;
     }
 
+    /// Closes this replica's TCP port and reconnects it, so that its primary lists it with `port=0`, like a replica that
+    /// has only a Unix socket. It accepts no new connections afterwards.
+    ///
+    /// # Panics
+    /// If the server rejects the setting.
+    pub async fn close_port(&self) {
+        let mut admin = self.admin().await;
+        assert_eq!(admin.call(&["CONFIG", "SET", "port", "0"]).await.error(), None, "cannot close the port");
+        admin.call(&["CLIENT", "KILL", "TYPE", "master"]).await;
+    }
+
     /// Suspends the server. Its connections stay open, but it does not reply.
     ///
     /// # Panics

@@ -61,6 +61,8 @@ fn role(server_info: &ServerInfo) -> Finding {
     const WHAT: &str = "role";
     match server_info.info("role") {
         "master" => Finding::ok(WHAT, "primary"),
+        // Envoy omits the section.
+        "" => Finding::warn(WHAT, "unknown", "check that the address leads only to primaries"),
         _ => Finding::fail(
             WHAT,
             "replica",

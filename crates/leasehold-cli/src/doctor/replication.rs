@@ -108,8 +108,13 @@ fn replica_delay(delay: Duration) -> Finding {
     if delay <= MAX_DELAY {
         return Finding::ok(WHAT, found);
     }
-    let advice = "each acquisition waits for the slowest replica: move it closer to the primary, or use \
-        --replicas 0 and check fencing tokens in your stores";
+    let advice = format!(
+        "each acquisition waits for the slowest replica, so a contended lock serves at most {:.0} holds per second: \
+         move a distant replica closer or detach it, or use --replicas 0 and check fencing tokens in your stores; \
+         on Redis 8.6 or 8.8, set io-threads 1, because with more threads a quiet server can take 50 to 90 ms for \
+         each WAIT",
+        delay.as_secs_f64().recip().ceil()
+    );
     Finding::warn(WHAT, found, advice)
 }
 

@@ -114,23 +114,27 @@ impl ServerInfo {
             let field = |name| line.split(',').find_map(|part| part.strip_prefix(name)?.strip_prefix('='));
             // Kvrocks lists no state.
             let is_online = field("state").is_none_or(|state| state == "online");
-            // The port is 0 for `redis-cli --replica`, and for the placeholder of a service that hides its replicas.
-            let (Some(host), Some(Ok(port @ 1..))) = (field("ip"), field("port").map(str::parse)) else {
+            let number = |name| field(name).and_then(|number| number.parse::<u64>().ok()).unwrap_or(0);
+            let host = field("ip").unwrap_or_default();
+            let port = u16::try_from(number("port")).unwrap_or(0);
+            // `redis-cli --replica`, and the placeholder of a service that hides its replicas, have neither. A replica
+            // with only a Unix socket has an offset.
+            if port == 0 && number("offset") == 0 {
                 other_links += 1;
                 continue;
-            };
+            }
             listed += 1;
-            let remote = replica(settings, server, Address::new(host, port)).await;
+            let remote =
+                if port == 0 { None } else { replica(settings, server, Address::new(host, port)).await };
             let relative =
                 remote.as_ref().and_then(|remote| remote.clock).zip(clock).map(|(remote, primary)| Offset {
                     ms: remote.ms - primary.ms,
                     error_ms: remote.error_ms + primary.error_ms,
                 });
-            let lag = field("lag").and_then(|lag| lag.parse().ok()).unwrap_or(0);
             replicas.push(Replica {
                 address: format!("{host}:{port}"),
                 is_online,
-                lag,
+                lag: number("lag"),
                 clock: relative,
                 server: remote,
             });
@@ -150,7 +154,8 @@ impl ServerInfo {
         let test_write = if has_no_links {
             TestWrite::Skipped
         } else {
-            TestWrite::run(settings, connection, listed).await
+            // Only `WAIT` can tell whether the other links acknowledge.
+            TestWrite::run(settings, connection, (listed > 0 && other_links == 0).then_some(listed)).await
         };
         Ok(Self {
             info,
@@ -169,7 +174,7 @@ impl ServerInfo {
     /// Finds out what it can about the replicas of a server that refuses `INFO`.
     pub(super) async fn query_without_info(settings: &Settings, server: &ConnectionInfo) -> Option<Self> {
         let connection = connect::raw(settings, server).await.ok()?;
-        Some(Self { test_write: TestWrite::run(settings, &connection, 0).await, ..Self::default() })
+        Some(Self { test_write: TestWrite::run(settings, &connection, None).await, ..Self::default() })
     }
 
     /// Reads what is needed from primaries and replicas alike.

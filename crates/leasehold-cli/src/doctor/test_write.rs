@@ -15,7 +15,7 @@ use crate::settings::Settings;
 /// How long the replicas have to acknowledge a write, as with `--replicas N`.
 const WAIT_LIMIT: Duration = Duration::from_secs(1);
 
-/// The count to wait for if `INFO` lists no replica. It is out of reach, so `WAIT` counts all that reply in time.
+/// The count to wait for if `INFO` does not tell it. It is out of reach, so `WAIT` counts all that reply in time.
 const ALL_REPLICAS: u32 = 100;
 
 /// The most keys that are tried to find one on this shard.
@@ -40,15 +40,14 @@ pub(super) enum TestWrite {
 }
 
 impl TestWrite {
-    /// Runs the test on a primary whose `INFO` lists `listed` replicas. A proxy may close `connection` at `WAIT`.
-    pub(super) async fn run(settings: &Settings, connection: &RawConnection, listed: u32) -> Self {
+    /// Runs the test on a primary with `replicas` replicas, if that is known. A proxy may close `connection` at `WAIT`.
+    pub(super) async fn run(settings: &Settings, connection: &RawConnection, replicas: Option<u32>) -> Self {
         let key = match find_key(&settings.prefix, connection).await {
             Ok(key) => key,
             Err(failure) => return Self::WriteFailed(failure.text),
         };
         let limit = WAIT_LIMIT.min(connect::raw_timeout(settings) / 2);
-        let expected = if listed == 0 { ALL_REPLICAS } else { listed };
-        let count = match wait(connection, expected, limit).await {
+        let count = match wait(connection, replicas.unwrap_or(ALL_REPLICAS), limit).await {
             Ok(0) => {
                 return Self::Acknowledged { count: 0, delay: Duration::ZERO };
             }

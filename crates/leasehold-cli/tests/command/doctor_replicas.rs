@@ -22,15 +22,27 @@ async fn doctor(url: &str, prefix: &str, options: &[&str]) -> Output {
     execute(leasehold_at(url, prefix, &["doctor", "--json"]).args(options).env_remove("LEASEHOLD_TTL")).await
 }
 
-async fn call(server: &Server, command: &[&str]) {
+pub(crate) async fn call(server: &Server, command: &[&str]) {
     assert_eq!(server.admin().await.call(command).await.error(), None, "{command:?}");
 }
 
 /// Waits until the primary's `INFO replication` contains `text`.
-async fn wait_for_info(primary: &Server, text: &str) {
+pub(crate) async fn wait_for_info(primary: &Server, text: &str) {
     let mut admin = primary.admin().await;
     eventually(text, TIMEOUT, async || admin.call(&["INFO", "replication"]).await.text().contains(text))
         .await;
+}
+
+/// Connects to the primary as `redis-cli --replica` does.
+pub(crate) async fn read_replication_stream(primary: &Server) -> TcpStream {
+    let (user, password) = primary.credentials();
+    call(primary, &["ACL", "SETUSER", user, "+sync"]).await;
+    let mut reader = TcpStream::connect(primary.address()).await.unwrap();
+    reader.write_all(format!("AUTH {user} {password}\r\n").as_bytes()).await.unwrap();
+    read_until(&mut Some(&mut reader), "+OK\r\n").await;
+    reader.write_all(b"SYNC\r\n").await.unwrap();
+    wait_for_info(primary, "port=0,state=online").await;
+    reader
 }
 
 #[tokio::test]
@@ -87,18 +99,24 @@ async fn a_replica_that_is_frozen_or_synchronising_gives_no_guarantee() {
 #[tokio::test]
 async fn a_client_that_only_reads_the_replication_stream_is_not_a_replica() {
     let Some(group) = start().await else { return };
-    let primary = group.primary();
-    let (user, password) = primary.credentials();
-    call(primary, &["ACL", "SETUSER", user, "+sync"]).await;
-    // This is what `redis-cli --replica` sends.
-    let mut reader = TcpStream::connect(primary.address()).await.unwrap();
-    reader.write_all(format!("AUTH {user} {password}\r\n").as_bytes()).await.unwrap();
-    read_until(&mut Some(&mut reader), "+OK\r\n").await;
-    reader.write_all(b"SYNC\r\n").await.unwrap();
-    wait_for_info(primary, "port=0,state=online").await;
+    let _reader = read_replication_stream(group.primary()).await;
     let output = doctor(&group.url(), group.prefix(), &["--replicas", "1"]).await;
     assert_eq!(output.finding("replicas", None), "ok: 1, and 1 must acknowledge a lock");
     assert!(!output.out.contains("127.0.0.1:0"), "{output:?}");
+}
+
+#[tokio::test]
+async fn a_replica_without_a_port_does_not_hide_a_frozen_one() {
+    let Some(group) = Replicated::builder().replicas(2).nodes(inspectable()).start().await else { return };
+    if group.primary().lacks("CONFIG SET port", (6, 2)) {
+        return;
+    }
+    group.replicas()[0].close_port().await;
+    wait_for_info(group.primary(), "port=0,state=online").await;
+    group.wait_until_settled().await;
+    group.replicas()[1].pause().await;
+    let output = doctor(&group.url(), group.prefix(), &["--timeout", "3s"]).await;
+    assert_eq!(output.finding("replicas", None), "warn: 1 of 2 acknowledged a test write");
 }
 
 #[tokio::test]
@@ -148,6 +166,10 @@ async fn a_distant_replica_gets_a_warning() {
     group.wait_until_settled().await;
     let output = doctor(&group.url(), group.prefix(), &[]).await;
     assert!(output.finding("replica delay", None).starts_with("warn: "), "{output:?}");
+    // The round trip to the replica takes at least 50 ms.
+    let limit =
+        output.out.split_once("serves at most ").and_then(|(_, rest)| rest.split(' ').next()?.parse().ok());
+    assert!(matches!(limit, Some(1..=25_u32)), "{output:?}");
 }
 
 #[tokio::test]
