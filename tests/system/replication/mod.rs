@@ -1,6 +1,7 @@
 //! Tests against real primaries and their replicas.
 
 mod acknowledgement;
+mod counting;
 mod deployment;
 mod failover;
 mod holds;
