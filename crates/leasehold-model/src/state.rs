@@ -109,7 +109,7 @@ impl State {
             ("TIME", []) => Reply::Array(
                 [self.now / 1_000_000, self.now % 1_000_000].map(|part| bulk(part.to_string())).into(),
             ),
-            ("INFO", []) => bulk(["SERVER", "REPLICATION", "MEMORY"].map(|name| self.info(name)).concat()),
+            ("INFO", []) => bulk(self.info("DEFAULT")),
             ("INFO", [section]) => bulk(self.info(&upper(section))),
             ("PUBLISH", [channel, message]) => {
                 count(self.connections.publish(Channels::Global, channel, message))
@@ -133,6 +133,7 @@ impl State {
     /// Returns the text of a section of `INFO`, whose name is in upper case.
     pub(crate) fn info(&self, section: &str) -> String {
         match section {
+            "DEFAULT" => ["SERVER", "REPLICATION", "MEMORY"].map(|name| self.info(name)).concat(),
             "SERVER" => self.server_info(),
             "REPLICATION" => self.replication.info(),
             "MEMORY" => self.memory_info.clone(),

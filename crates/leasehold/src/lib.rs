@@ -168,7 +168,7 @@ pub mod locks {
 /// For the `leasehold` command. Not part of the public API.
 #[doc(hidden)]
 pub mod __failover {
-    pub use crate::types::failover::{Detector, HeldBy, LOST_REPLICA_PAUSE};
+    pub use crate::types::failover::{COSTLY_WAIT, Detector, HeldBy, LOST_REPLICA_PAUSE, SLOW_WAIT};
 }
 
 /// Tests the examples in the manual.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use leasehold::__failover::{COSTLY_WAIT, SLOW_WAIT};
 use leasehold::__failover::{HeldBy, LOST_REPLICA_PAUSE};
 
 use super::finding::{Finding, Grade};
@@ -9,12 +10,6 @@ use super::server_info::ServerInfo;
 use super::test_write::TestWrite;
 use crate::settings::Acknowledgement;
 use crate::text::format_duration;
-
-/// The most time that replicas may add to an acquisition without a warning.
-const MAX_DELAY: Duration = Duration::from_millis(20);
-
-/// By default, a client stops waiting for replicas that keep taking longer than this.
-const SLOW_REPLICA: Duration = Duration::from_millis(500);
 
 /// The servers that a client asks before it stops waiting for a replica.
 #[derive(Debug, Clone, Copy)]
@@ -105,7 +100,7 @@ fn replicas(primary: &ServerInfo, acknowledgement: Acknowledgement) -> Finding {
 fn replica_delay(delay: Duration) -> Finding {
     const WHAT: &str = "replica delay";
     let found = format!("the replicas acknowledge a write in {:.1} ms", delay.as_secs_f64() * 1e3);
-    if delay <= MAX_DELAY {
+    if delay <= COSTLY_WAIT {
         return Finding::ok(WHAT, found);
     }
     let advice = format!(
@@ -141,7 +136,7 @@ fn guarantee(
         "a failover gives no second holder if all replicas have kept up for the last 10 s";
     let is_strict = acknowledgement.is_strict();
     let is_too_slow =
-        matches!(primary.test_write, TestWrite::Acknowledged { delay, .. } if delay > SLOW_REPLICA);
+        matches!(primary.test_write, TestWrite::Acknowledged { delay, .. } if delay > SLOW_WAIT);
     if !waits_for_all || (is_too_slow && !is_strict) {
         return Finding::warn(
             WHAT,

@@ -130,6 +130,7 @@ impl<'a> Pair<'a> {
         let Output::Frame(reply) = output else { return Some(output) };
         Some(Output::Frame(match (&words[..], reply) {
             (["CLIENT", "ID"], Reply::Int(real)) if real.to_string() == id => Reply::Int(client),
+            (["INFO"], Reply::Bulk(_)) => bulk(self.model.info("DEFAULT")),
             (["INFO", section], Reply::Bulk(_)) => bulk(self.model.info(section)),
             (["CLUSTER", "SLOTS"], reply @ Reply::Array(_)) => frames::without_node_ids(&reply),
             (["SENTINEL", "MASTER"], reply @ Reply::Array(_)) => frames::modeled_fields(&reply),

@@ -37,13 +37,20 @@ use std::time::Duration;
 /// list. The client warns when the count falls, and once if a renewed lease is under 6 s, which may not outlast the pause.
 ///
 /// **The count rises** within 10 s after another replica begins to *keep up*, which is to acknowledge each write within 0.5 s.
-/// The client checks with `INFO replication` every 4 s. After a fall, the count stays down for at least 5 s. That time doubles,
+/// The client checks with `INFO` every 4 s. After a fall, the count stays down for at least 5 s. That time doubles,
 /// up to 5 minutes, with each fall that comes within a minute of a rise.
 ///
 /// If the server hides its replicas, the client tests for them with a write and `WAIT` instead, on one more connection. Unless
 /// the Sentinels or the slot map list replicas, the first acquisition waits at most 100 ms for that test, and a slower replica
-/// counts only from the next test. If the server refuses `WAIT`, the client does without it, warns once if it knows of
-/// replicas, and tries again every 5 minutes.
+/// counts only from the next test. After 30 s without a call, the client stops those tests, and its next acquisition waits for
+/// one again. A link that `INFO` shows without an acknowledged write, such as a replica that is loading its snapshot, gets a
+/// first test of 150 ms.
+///
+/// If the server refuses `WAIT`, the client does without it, warns once if it knows of replicas, and tries again every 5
+/// minutes. Once `WAIT` has worked on a server process, only `NOPERM` has that effect, and any other error is an outage.
+///
+/// **The slowest replica limits a contended lock,** because each hand-over waits for it. The client warns once if replicas add
+/// over 20 ms to each acquisition.
 ///
 /// # A fixed count
 ///

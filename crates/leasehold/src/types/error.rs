@@ -30,10 +30,12 @@ pub enum ErrorKind {
     Foreign,
     /// The server is out of memory. Nothing was written.
     ///
-    /// A client also refuses acquisitions with this error if a `volatile-*` policy has little else to evict than locks. It
-    /// concludes that from `INFO` if the server evicts keys while fewer than 1,000 have an expiry, and either at least half
-    /// of the keys have none or one of its holds has vanished. The refusal lasts for 30 s. It continues while over 95% of
-    /// `maxmemory` is used, fewer than 1,000 keys have an expiry, and at least half have none.
+    /// A client also refuses acquisitions with this error for 30 s if a `volatile-*` policy has little else to evict than
+    /// locks. It concludes that from `INFO`, which it reads every 4 s, if the server evicts keys in one of these cases:
+    ///
+    /// - Fewer than 50 keys have an expiry, and at least as many have none. The refusal then continues for as long as that
+    ///   is so, and over 95% of `maxmemory` is used.
+    /// - Fewer than 1,000 keys have an expiry, and one of the client's holds has vanished before its deadline.
     ServerFull,
     /// The queue has reached [`max_waiters`](crate::Lock::max_waiters). Nothing was written. A wait with a time limit
     /// reports this as [`Busy`](Self::Busy).

@@ -17,6 +17,12 @@ const SYNC_DELAY: Duration = Duration::from_secs(5);
 /// How long the loss of a replica can stop the renewals of a client that counts its replicas.
 pub const LOST_REPLICA_PAUSE: Duration = Duration::from_secs(3);
 
+/// A client that counts its replicas stops waiting for those that keep taking longer than this.
+pub const SLOW_WAIT: Duration = Duration::from_millis(500);
+
+/// The most time that replicas may add to an acquisition without a warning.
+pub const COSTLY_WAIT: Duration = Duration::from_millis(20);
+
 /// What detects a failed primary and replaces it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Detector {

@@ -11,8 +11,7 @@ use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::acknowledge::calls::{self, Lookup};
-use super::acknowledge::{self, Origin, batches, new_holds};
+use super::acknowledge::{self, Lookup, Origin, batches, calls, new_holds};
 use super::fence::FenceConnection;
 use super::push_state::PushStatus;
 use super::state::NodeState;
@@ -73,7 +72,9 @@ impl RedisNode {
         timeout: Timeout,
         lookup: Lookup,
     ) -> Result<Reply<Ownership>> {
-        calls::claim(&self.state, request, timeout, lookup).await
+        let script = &SCRIPTS.of(request.keys.kind()).claim;
+        let args = || request::claim(&request, lookup != Lookup::Normal);
+        calls::write_hold(&self.state, (script, request.keys), timeout, lookup, args).await
     }
 
     pub(crate) async fn proclaim_at(
@@ -82,7 +83,8 @@ impl RedisNode {
         timeout: Duration,
         lookup: Lookup,
     ) -> Result<Reply<Ownership>> {
-        calls::proclaim(&self.state, request, timeout.into(), lookup).await
+        let args = || request::proclaim(&request);
+        calls::write_hold(&self.state, (&SCRIPTS.proclaim, request.keys), timeout.into(), lookup, args).await
     }
 
     pub(crate) async fn renew_at(

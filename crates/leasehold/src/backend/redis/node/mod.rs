@@ -23,7 +23,6 @@ mod fence_calls;
 pub(super) mod fence_link;
 mod gate;
 mod hash_filter;
-mod hazards;
 mod host_name;
 mod inspect;
 mod observe;

@@ -112,7 +112,7 @@ fn vanished_hold_prompts_a_reading() {
             } else {
                 guard.confirm().await.unwrap_err();
             }
-            sleep(MOMENT).await;
+            sleep(MOMENT * 2).await;
             assert!(is_refused(&client).await);
         });
     }

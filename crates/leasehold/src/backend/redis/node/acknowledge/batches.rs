@@ -72,7 +72,7 @@ pub(crate) async fn run(state: Arc<NodeState>, mut queue: mpsc::UnboundedReceive
                     job.answer(Err(error.clone()));
                 }
             }
-            open = open.filter(AckConnection::is_reusable);
+            open = open.filter(|open| open.is_reusable);
             if open.is_some() || state.links.pick(Link::Background).is_none() {
                 failures = 0;
             } else {

@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use fred::types::Value;
 
-use super::{batches, decide};
+use super::{Lookup, batches, decide};
 use crate::backend::api::{
-    BackendError, Change, ChangeReply, Claim, Ownership, Proclaim, Renew, Reply, Result, SlotReply,
-    SlotRequest, Timeout,
+    BackendError, Change, ChangeReply, Ownership, Renew, Reply, Result, SlotReply, SlotRequest, Timeout,
 };
 use crate::backend::redis::codec::{Args, reply, request, slot};
 use crate::backend::redis::conn::{Link, Session};
@@ -16,16 +15,6 @@ use crate::backend::redis::node::state::NodeState;
 use crate::backend::redis::node::tracking;
 use crate::backend::redis::scripts::{SCRIPTS, Script};
 use crate::base::{Keys, Kind, metrics};
-
-/// Where a call looks for its keys.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Lookup {
-    Normal,
-    /// The slot is being migrated away from this node, so the call declares only the lock's own key.
-    Source,
-    /// The same, on the node that imports the slot.
-    Target,
-}
 
 /// How a call is sent. It is decided once, because the count of replicas can change during the call.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -50,31 +39,16 @@ struct Answer {
     session: Option<Arc<Session>>,
 }
 
-pub(crate) async fn claim(
+/// Runs a script that writes to a hold, such as a claim, and replies with its ownership.
+pub(crate) async fn write_hold(
     state: &NodeState,
-    request: Claim<'_>,
+    (script, keys): (&Script, &Keys),
     timeout: Timeout,
     lookup: Lookup,
+    args: impl FnMut() -> Args + Send,
 ) -> Result<Reply<Ownership>> {
-    let script = &SCRIPTS.of(request.keys.kind()).claim;
-    let args = || request::claim(&request, lookup != Lookup::Normal);
-    let path = Path::choose(state, request.keys, state.links.nearest(), timeout).await?;
+    let path = Path::choose(state, keys, state.links.nearest(), timeout).await?;
     let Answer { value, acknowledged, .. } = call(state, path, script, timeout, lookup, args).await?;
-    let reply = reply::ownership(value)?;
-    require(&acknowledged, reply.body).map(|_| reply)
-}
-
-/// Runs on the same connection as `WAIT`, because a later renewal would not show that a new primary has the value.
-pub(crate) async fn proclaim(
-    state: &NodeState,
-    request: Proclaim<'_>,
-    timeout: Timeout,
-    lookup: Lookup,
-) -> Result<Reply<Ownership>> {
-    let args = || request::proclaim(&request);
-    let path = Path::choose(state, request.keys, state.links.nearest(), timeout).await?;
-    let Answer { value, acknowledged, .. } =
-        call(state, path, &SCRIPTS.proclaim, timeout, lookup, args).await?;
     let reply = reply::ownership(value)?;
     require(&acknowledged, reply.body).map(|_| reply)
 }

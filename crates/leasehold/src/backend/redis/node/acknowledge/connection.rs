@@ -30,7 +30,7 @@ pub(crate) struct AckConnection {
     run_id: Option<RunId>,
     is_kvrocks: bool,
     /// The latest pipeline has had all its replies, and none of them rules out another.
-    is_reusable: bool,
+    pub(super) is_reusable: bool,
 }
 
 impl AckConnection {
@@ -72,10 +72,6 @@ impl AckConnection {
             self.send(state, vec![("INFO", to_bytes(&["replication"]))], Duration::ZERO).await?;
         let info = replies.pop().and_then(|reply| reply.ok()?.into_string()).unwrap_or_default();
         Ok(info_field(&info, "role:") == Some("slave"))
-    }
-
-    pub(super) fn is_reusable(&self) -> bool {
-        self.is_reusable
     }
 
     /// Returns `true` if the connection can take a pipeline, and leads to the same process as the links.

@@ -47,13 +47,8 @@ impl Replicas {
     }
 
     pub(super) async fn until_counted(&self) -> u32 {
-        loop {
-            let changed = self.0.changed();
-            if let Some(count) = self.count() {
-                return count;
-            }
-            changed.await;
-        }
+        self.0.wait_for(|state| state.count.is_some() && !state.is_outdated).await;
+        self.latest_count().unwrap_or(0)
     }
 
     pub(crate) fn is_replicated(&self) -> bool {

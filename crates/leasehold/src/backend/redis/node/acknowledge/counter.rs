@@ -6,19 +6,19 @@
 
 use std::time::Duration;
 
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tracing::{debug, info, warn};
 
 use super::connection::{AckConnection, read_wait, wait_command};
 use super::listing::Listing;
 use super::note_refused_wait;
-use super::wait::SLOW_WAIT;
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
 use crate::backend::redis::codec::request;
 use crate::backend::redis::node::process::Process;
 use crate::backend::redis::node::state::NodeState;
 use crate::backend::redis::scripts::SCRIPTS;
 use crate::base::Keys;
+use crate::types::failover::SLOW_WAIT;
 use crate::types::{Ack, AckPolicy};
 
 /// How long a call waits for a trial if no replica is known to exist, apart from the round trips.
@@ -27,11 +27,16 @@ const SHORT_TRIAL: Duration = Duration::from_millis(80);
 /// The same if the server has a link that may never acknowledge. Dragonfly answers `WAIT` only every 100 ms.
 const LINK_TRIAL: Duration = Duration::from_millis(150);
 
+/// A client without a call for this long is idle.
+const IDLE_AFTER: Duration = Duration::from_secs(30);
+
 pub(crate) struct Counter<'a> {
     state: &'a NodeState,
     process: &'a Process,
     /// The connection for trials.
     connection: Option<AckConnection>,
+    called_at: Instant,
+    is_resting: bool,
 }
 
 /// What a trial looks for.
@@ -45,7 +50,7 @@ struct Trial {
 
 impl<'a> Counter<'a> {
     pub(crate) fn new(state: &'a NodeState, process: &'a Process) -> Self {
-        Self { state, process, connection: None }
+        Self { state, process, connection: None, called_at: Instant::now(), is_resting: false }
     }
 
     /// Returns `true` if the next call would wait for a count.
@@ -53,14 +58,23 @@ impl<'a> Counter<'a> {
         self.state.config.ack == AckPolicy::Counted && self.process.replicas.count().is_none()
     }
 
-    /// Makes the next call wait for a new count.
-    pub(crate) fn rest(&mut self) {
-        self.connection = None;
-        self.process.replicas.set_outdated(true);
+    /// Returns `true` if the client is idle, and does not count again until its next call.
+    pub(crate) fn is_resting(&self) -> bool {
+        self.is_resting
     }
 
     /// Counts the replicas, once a call has needed that. Fails only if calls are waiting for the count.
     pub(crate) async fn update(&mut self, listing: Listing) -> Result<()> {
+        if self.state.latest_call.take_is_new() {
+            self.called_at = Instant::now();
+        }
+        // Some services that hide their replicas bill each command.
+        self.is_resting = listing == Listing::Hidden && self.called_at.elapsed() >= IDLE_AFTER;
+        if self.is_resting {
+            self.connection = None;
+            self.process.replicas.set_outdated(true);
+            return Ok(());
+        }
         let keys = self.state.latest_call.keys();
         let Some(keys) = keys.filter(|_| self.state.config.ack == AckPolicy::Counted) else { return Ok(()) };
         if self.process.replicas.latest_count().is_none() {

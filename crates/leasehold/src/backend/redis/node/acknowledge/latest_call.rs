@@ -25,7 +25,7 @@ impl LatestCall {
     }
 
     /// Returns `true` if there has been a call since this method last ran.
-    pub(crate) fn take_is_new(&self) -> bool {
+    pub(super) fn take_is_new(&self) -> bool {
         self.0.update(|state| std::mem::take(&mut state.is_new))
     }
 

@@ -26,7 +26,6 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tracing::warn;
 
-pub(crate) use self::calls::Lookup;
 use super::process::Process;
 use super::state::NodeState;
 use super::warnings::is_new;
@@ -35,6 +34,16 @@ use crate::backend::redis::conn::Link;
 use crate::base::Keys;
 use crate::lease::RunId;
 use crate::types::AckPolicy;
+
+/// Where a call looks for its keys.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Lookup {
+    Normal,
+    /// The slot is being migrated away from this node, so the call declares only the lock's own key.
+    Source,
+    /// The same, on the node that imports the slot.
+    Target,
+}
 
 /// Returns whether holds must wait for replicas, or `None` until the current server process has its count.
 pub(super) fn is_required(state: &NodeState) -> Option<bool> {

@@ -10,9 +10,8 @@ use futures_util::future::join_all;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use super::batches;
-use super::calls::{self, Lookup};
 use super::job::NewHold;
+use super::{Lookup, batches, calls};
 use crate::backend::api::{BackendError, Ownership, Renew, Result};
 use crate::backend::redis::node::state::NodeState;
 

@@ -15,8 +15,10 @@ use crate::backend::redis::node::state::NodeState;
 use crate::backend::redis::node::warnings::is_new;
 use crate::base::Moment;
 use crate::types::Ack;
+use crate::types::failover::{COSTLY_WAIT, SLOW_WAIT};
 
 /// The timeouts of a batch's `WAIT` commands. A single long one would also expire while the primary itself is frozen.
+/// The first two add up to [`SLOW_WAIT`].
 const STEPS: [Duration; 4] = [
     Duration::from_millis(250),
     Duration::from_millis(250),
@@ -27,14 +29,10 @@ const STEPS: [Duration; 4] = [
 /// The time for all steps and the confirmation.
 pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(2).saturating_add(witness::TIME_LIMIT);
 
-/// A replica is slow if it misses the first two steps.
-pub(super) const SLOW_WAIT: Duration = Duration::from_millis(500);
-
 /// Slow waits in a row lower the count once they add up to this time.
 const MAX_SLOW_TIME: Duration = Duration::from_secs(10);
 
-/// The client warns once if replicas add this much to [`COSTLY_WAITS`] batches in a row.
-const COSTLY_WAIT: Duration = Duration::from_millis(20);
+/// The client warns once if replicas add [`COSTLY_WAIT`] to this many batches in a row.
 const COSTLY_WAITS: u32 = 16;
 
 /// The latest waits on one primary.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fred::types::Value;
-use futures_util::future::join;
+use futures_util::future::join3;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, info};
 
@@ -15,9 +15,9 @@ use super::Process;
 use crate::backend::api::{BackendError, Locks, Push, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_reply};
 use crate::backend::redis::conn::Link;
+use crate::backend::redis::conn::connection::to_bytes;
 use crate::backend::redis::node::acknowledge::counter::Counter;
 use crate::backend::redis::node::acknowledge::listing::Listing;
-use crate::backend::redis::node::hazards;
 use crate::backend::redis::node::state::NodeState;
 use crate::base::Backoff;
 
@@ -29,9 +29,6 @@ const INTERVAL: Duration = Duration::from_secs(4);
 
 /// The shortest time between readings, however many holds vanish.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
-
-/// A client without a call for this long is idle.
-const IDLE_AFTER: Duration = Duration::from_secs(30);
 
 /// The delays after failed readings and counts. On a cluster, a count can open connections to four primaries.
 const RETRIES: Backoff = Backoff {
@@ -46,10 +43,9 @@ pub(crate) async fn run(state: Arc<NodeState>) {
         state.links.wait_for(|| state.links.was_connected().then_some(())).await;
         loop {
             let process = state.process();
-            process
-                .replaced
-                .run_until_cancelled(join(end_pause(&state, &process), poll(&state, &process)))
-                .await;
+            let all =
+                join3(end_pause(&state, &process), poll(&state, &process), check_crdt(&state, &process));
+            process.replaced.run_until_cancelled(all).await;
         }
     };
     state.closed.run_until_cancelled(Box::pin(work)).await;
@@ -78,60 +74,40 @@ async fn end_pause(state: &NodeState, process: &Process) {
 /// Takes one reading after another. Never returns.
 async fn poll(state: &NodeState, process: &Process) {
     let mut counter = Counter::new(state, process);
-    let mut called_at = Instant::now();
     let mut failures = 0_u32;
-    let hazards = async {
-        if process.allows_info {
-            hazards::check_active_active(state).await;
-        }
-    };
-    let (mut info, ()) = join(read_info(state, process), hazards).await;
     loop {
-        if state.latest_call.take_is_new() {
-            called_at = Instant::now();
+        if let Err(error) = check(state, process, &mut counter).await {
+            debug!(server = state.address(), %error, "cannot check the server");
+            process.replicas.note_failure(error);
+            sleep(RETRIES.delay(failures, &state.rng)).await;
+            failures = failures.saturating_add(1);
+            continue;
         }
-        match apply(state, process, &mut counter, info, called_at.elapsed() >= IDLE_AFTER).await {
-            Ok(is_resting) => {
-                failures = 0;
-                let earliest = Instant::now() + MIN_INTERVAL;
-                tokio::select! {
-                    biased;
-                    () = state.latest_call.until_new(), if is_resting || counter.is_due() => {}
-                    () = process.eviction.until_hold_vanishes() => sleep_until(earliest).await,
-                    () = sleep(INTERVAL), if !is_resting || process.eviction.has_volatile_policy() => {}
-                }
-            }
-            Err(error) => {
-                debug!(server = state.address(), %error, "cannot check the server");
-                process.replicas.note_failure(error);
-                sleep(RETRIES.delay(failures, &state.rng)).await;
-                failures = failures.saturating_add(1);
-            }
+        failures = 0;
+        let earliest = Instant::now() + MIN_INTERVAL;
+        tokio::select! {
+            biased;
+            () = state.latest_call.until_new(), if counter.is_resting() || counter.is_due() => {}
+            () = process.eviction.until_hold_vanishes() => sleep_until(earliest).await,
+            () = sleep(INTERVAL), if !counter.is_resting() || process.eviction.has_volatile_policy() => {}
         }
-        info = read_info(state, process).await;
     }
 }
 
-/// Applies a reading. Returns `true` if the replicas are not counted again until the next call.
-async fn apply(
-    state: &NodeState,
-    process: &Process,
-    counter: &mut Counter<'_>,
-    info: Result<String>,
-    is_idle: bool,
-) -> Result<bool> {
-    let info = info?;
+async fn check(state: &NodeState, process: &Process, counter: &mut Counter<'_>) -> Result<()> {
+    let info = read_info(state, process).await?;
     process.eviction.note_reading(state.address(), &info);
-    hazards::check(state, &info);
-    let listing = Listing::parse(&info, process.channel_id.is_some());
-    // Some services that hide their replicas bill each command.
-    let is_resting = is_idle && listing == Listing::Hidden;
-    if is_resting {
-        counter.rest();
-    } else {
-        counter.update(listing).await?;
+    state.reported.check_info(state.address(), &info);
+    counter.update(Listing::parse(&info, process.channel_id.is_some())).await
+}
+
+/// Reads the section of Active-Active databases, which a plain `INFO` omits.
+async fn check_crdt(state: &NodeState, process: &Process) {
+    if let Some(session) = state.links.pick(Link::Background).filter(|_| process.allows_info) {
+        let reply = session.client.send("INFO", to_bytes(&["crdt"]), Some(state.command_timeout())).await;
+        let info = reply.ok().and_then(Value::into_string).unwrap_or_default();
+        state.reported.check_info(state.address(), &info);
     }
-    Ok(is_resting)
 }
 
 /// Returns the reply to `INFO`, which is empty if the server refuses the command.
