@@ -1,5 +1,7 @@
 //! Detects and reports the loss of a hold.
 
+use std::sync::Arc;
+
 use tracing::{info, warn};
 
 use crate::backend::api::Found;
@@ -16,6 +18,15 @@ pub(crate) fn lose(context: &Context, record: &Record, reason: LostReason) {
     // The report comes last, because a tracing subscriber may panic or block.
     if end_as_lost(context, record, reason) {
         report(context, record, reason, context.now());
+    }
+}
+
+/// Like [`lose`] for several holds. It ends them all before it logs the first, because the log's writer may block.
+pub(crate) fn lose_all(context: &Context, mut losses: Vec<(Arc<Record>, LostReason)>) {
+    losses.retain(|(record, reason)| end_as_lost(context, record, *reason));
+    let now = context.now();
+    for (record, reason) in losses {
+        report(context, &record, reason, now);
     }
 }
 

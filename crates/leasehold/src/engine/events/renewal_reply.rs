@@ -38,14 +38,12 @@ pub(crate) fn handle(
             Err(reason) => lost.push((hold.record.clone(), reason)),
         });
     }
-    // Observers may call into the client, and `lose` locks the table.
+    // Observers may call into the client, and `lose_all` locks the table.
     drop(table);
     for record in changed {
         record.publish(now);
     }
-    for (record, reason) in lost {
-        loss::lose(context, &record, reason);
-    }
+    loss::lose_all(context, lost);
     // This comes last, because the log's writer may block.
     for record in renewed {
         trace!(lock = record.keys.name(), owner = %record.owner, token = record.sequence(), "renewed");

@@ -72,9 +72,7 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
                 ..ReleaseJob::for_unused_win(&record.keys, record.owner)
             });
         }
-        for (record, reason) in expired {
-            loss::lose(context, &record, reason);
-        }
+        loss::lose_all(context, expired);
         for ticket in unsent.add(context, renewals) {
             in_flight.push(renew(context, &unsent, ticket).left_future());
         }

@@ -32,6 +32,29 @@ fn renewal_panic_is_logged_and_loses_no_hold() {
     });
 }
 
+/// The panic stands for a writer that blocks, because the code after the first line of the log does not run either.
+#[test]
+fn holds_that_are_lost_together_all_end_before_the_first_is_logged() {
+    for is_deleted in [true, false] {
+        Rig::run(async |rig| {
+            let hold = async |name| {
+                rig.client.lock(name).unwrap().max_hold(SECOND * 5).unwrap().acquire().await.unwrap()
+            };
+            rig.world.network().latency = 1..=1;
+            let guards = futures_util::future::join_all(["a", "b", "c"].map(hold)).await;
+            let tokens: Vec<_> = guards.iter().map(|guard| guard.cancellation_token()).collect();
+            Trace::current().panic_at("lock lost");
+            if is_deleted {
+                rig.world.network().admin(0, &["DEL", "a", "b", "c"]);
+            }
+            futures_util::future::select_all(tokens.iter().map(|token| Box::pin(token.cancelled()))).await;
+            sleep(ms(1)).await;
+            assert!(tokens.iter().all(tokio_util::sync::CancellationToken::is_cancelled), "{is_deleted}");
+            assert_contained(&["renewal"]);
+        });
+    }
+}
+
 #[test]
 fn cleanup_panic_stops_no_other_release() {
     Rig::run(async |rig| {
