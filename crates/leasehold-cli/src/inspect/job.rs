@@ -7,7 +7,6 @@ use serde::Serialize;
 
 use super::holder::describe;
 use super::success::Success;
-use crate::exit;
 use crate::text::{format_duration, timestamp};
 
 /// The JSON output for a job.
@@ -97,7 +96,7 @@ impl<'a> Job<'a> {
             name,
             state: states(status, grace)[0],
             running: status.is_some_and(|job| job.running().is_some()),
-            failed: status.is_some_and(counts_as_failed),
+            failed: status.is_some_and(JobStatus::is_failed),
             overdue: status.is_some_and(|job| job.is_overdue_after(grace)),
             paused: status.is_some_and(|job| job.pause().is_some()),
             retry_due: status.is_some_and(JobStatus::is_retry_due),
@@ -141,31 +140,12 @@ impl<'a> Attempt<'a> {
     }
 }
 
-/// Returns `true` if the job is failed, unless one host could not start a slot that another host is now running.
-pub(super) fn counts_as_failed(job: &JobStatus) -> bool {
-    let unstarted = job.last_failure().map(FailedAttempt::attempt).filter(|attempt| attempt.number() == 0);
-    let has_started_since =
-        unstarted.zip(job.running()).is_some_and(|(unstarted, running)| unstarted.slot() == running.slot());
-    has_failed(job) && !has_started_since
-}
-
-/// Like [`JobStatus::is_failed`], but includes a run whose leftover processes have timed out. `run` records that as a
-/// failure, and then closes the slot under the same hold.
-pub(super) fn has_failed(job: &JobStatus) -> bool {
-    let timed_out = job.last_failure().filter(|failure| failure.exit_code() == Some(exit::TIMED_OUT.into()));
-    let was_cut_short = timed_out.zip(job.last_success()).is_some_and(|(failure, success)| {
-        let holder = failure.attempt().holder();
-        (holder.owner(), holder.token()) == (success.holder().owner(), success.token())
-    });
-    job.is_failed() || was_cut_short
-}
-
 /// Returns the states that apply to a job, starting with the most serious one. There is at least one.
 fn states(status: Option<&JobStatus>, grace: Duration) -> Vec<&'static str> {
     let Some(job) = status else { return vec!["unknown"] };
     let states = [
         (job.is_overdue_after(grace), "overdue"),
-        (counts_as_failed(job), "failed"),
+        (job.is_failed(), "failed"),
         (job.running().is_some(), "running"),
         (job.pause().is_some(), "paused"),
     ];

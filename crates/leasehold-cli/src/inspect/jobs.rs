@@ -7,7 +7,7 @@ use futures_util::{StreamExt as _, stream};
 use leasehold::{Client, JobStatus, Topology};
 use tracing::{error, info};
 
-use super::job::{self, Job, counts_as_failed};
+use super::job::{self, Job};
 use super::prometheus::{self, Samples};
 use crate::args::Jobs;
 use crate::connect;
@@ -67,7 +67,7 @@ pub(crate) async fn jobs(settings: &Settings, options: &Jobs) -> ExitResult {
 
 /// An operator already knows about a paused job. Its failure counts again when the pause ends.
 fn needs_attention(job: &JobStatus, grace: Duration) -> bool {
-    job.pause().is_none() && (counts_as_failed(job) || job.is_overdue_after(grace))
+    job.pause().is_none() && (job.is_failed() || job.is_overdue_after(grace))
 }
 
 /// A reader that has closed the pipe must not hide a failed job from the exit code.

@@ -4,7 +4,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use leasehold::JobStatus;
 
-use super::job::has_failed;
 use crate::exit::Failure;
 use crate::text::{escape, print_line};
 
@@ -18,7 +17,7 @@ const GAUGES: [(&str, &str, Value); 14] = [
     (
         "failed",
         "Whether an attempt has failed since the last success. The success of an earlier occurrence does not count.",
-        |job, _| Some(has_failed(job?).into()),
+        |job, _| Some(job?.is_failed().into()),
     ),
     ("overdue", "Whether the job has not started in time.", |job, grace| {
         Some(job?.is_overdue_after(grace).into())

@@ -191,7 +191,7 @@ impl Supervisor<'_> {
     /// Records the success of the main process, if the job has a slot.
     ///
     /// If its leftover processes have timed out, a failure is recorded first, because a closed slot accepts none. The
-    /// success then keeps other machines from repeating the job, and `jobs` recognizes the pair.
+    /// success then keeps other machines from repeating the job, and `JobStatus::is_failed` recognizes the pair.
     async fn close_slot(&mut self) -> Option<Recorded> {
         if self.cause == Some(Cause::LeftoversTimedOut) {
             let reason = "the job exited with 0, but its remaining processes were terminated at the time limit; only \

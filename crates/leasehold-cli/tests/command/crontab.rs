@@ -201,7 +201,9 @@ async fn a_job_that_one_host_cannot_start_is_running_while_another_host_runs_tha
         assert_eq!(job["last_failure"]["exit_code"], code);
         let metrics = execute(&mut leasehold(&server, &["jobs", name, "--prometheus"])).await.out;
         let failed = metrics.lines().find(|line| line.starts_with("leasehold_job_failed{")).unwrap();
-        assert!(failed.ends_with(" 1"), "{metrics}");
+        assert_eq!(failed.ends_with(" 1"), is_failed, "{metrics}");
+        let status = client(&server).await.lock(name).unwrap().job_status().await.unwrap().unwrap();
+        assert_eq!(status.is_failed(), is_failed);
 
         send(pid(&other_host), Signal::TERM);
         wait_for_exit(other_host).await;

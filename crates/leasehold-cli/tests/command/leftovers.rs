@@ -62,6 +62,7 @@ async fn leftovers_that_reach_max_hold_fail_the_job_but_close_its_slot() {
     let job = jobs.json_lines().remove(0);
     assert!(jobs.code == Some(1) && job["state"] == "failed", "{job}");
     assert!(job["last_failure"]["error"].as_str().unwrap().contains("processes were terminated"), "{job}");
+    assert!(client(&server).await.lock("a").unwrap().job_status().await.unwrap().unwrap().is_failed());
     let metrics = call(&["jobs", "a", "--prometheus"]).await.out;
     assert!(metrics.contains(r#"leasehold_job_failed{name="a"} 1"#), "{metrics}");
 

@@ -11,6 +11,9 @@ use crate::base::ServerTime;
 /// How long two schedules may both be in use, as in a rolling deployment, before they conflict.
 const DEPLOYMENT_TIME: Duration = Duration::from_secs(600);
 
+/// The exit code that the `leasehold` command records for a timeout.
+const TIMED_OUT: i32 = 124;
+
 /// The state of a job, which is the work that runs in the slots of one lock. Returned by
 /// [`Lock::job_status`](crate::Lock::job_status). All times are on the server's clock.
 ///
@@ -64,9 +67,29 @@ impl JobStatus {
     ///
     /// After an occurrence or a period has failed, only the result of that slot or of a later one counts. A run for an
     /// earlier slot, for a future one, or for a name that is not a time neither clears nor replaces the failure.
+    ///
+    /// Work that [could not start](crate::OpenSlot::unstarted_attempt) on one host does not count while another attempt
+    /// is running in that slot. A run of the `leasehold` command counts as failed if its leftover processes have timed
+    /// out, although its slot is closed.
     #[must_use]
     pub fn is_failed(&self) -> bool {
-        self.attempts.failing
+        (self.attempts.failing && !self.has_started_elsewhere()) || self.was_cut_short()
+    }
+
+    /// Returns `true` if the latest failure is of work that could not start, and an attempt is running in its slot.
+    fn has_started_elsewhere(&self) -> bool {
+        let unstarted = self.attempts.failed().filter(|attempt| attempt.number == 0);
+        unstarted.zip(self.running()).is_some_and(|(unstarted, running)| unstarted.slot == running.slot)
+    }
+
+    /// Returns `true` if one hold has recorded a timeout and then closed its slot, as the command does when a job's
+    /// leftover processes time out.
+    fn was_cut_short(&self) -> bool {
+        let timed_out = self.last_failure().filter(|failure| failure.exit_code == Some(TIMED_OUT));
+        timed_out.zip(self.last_success()).is_some_and(|(failure, success)| {
+            let holder = failure.attempt().holder();
+            (holder.owner(), holder.token()) == (success.holder().owner(), success.token())
+        })
     }
 
     /// Returns `true` if no attempt has started for the [next occurrence](Self::next_occurrence) in time.
@@ -94,7 +117,7 @@ impl JobStatus {
     pub fn is_retry_due(&self) -> bool {
         let failed = self.attempts.failed().filter(|failed| self.next_run.is_some() || failed.number <= 10);
         failed.is_some_and(|failed| match (self.running(), failed.retry) {
-            (Some(running), _) if running.slot == failed.slot => true,
+            (Some(running), _) if running.slot == failed.slot => self.is_failed(),
             (_, Retry::After(delay)) => self.read_at < failed.time() + delay + OVERDUE_AFTER,
             _ => false,
         })
