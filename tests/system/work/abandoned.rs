@@ -89,6 +89,28 @@ async fn dropped_call_keeps_a_permit_or_a_share_for_a_second() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn delay_is_at_most_half_of_max_wait() {
+    let client = Store::new().client();
+    let lock = |name| client.lock(name).unwrap();
+    // The short delays begin last, and must not wait for the long ones.
+    let locks = [
+        lock("a").max_wait(SECOND * 10),
+        lock("b").max_wait(ms(250)).no_wait(),
+        lock("c").max_wait(ms(250)),
+        lock("d").max_wait(ms(0)),
+    ];
+    for lock in &locks {
+        assert!(timeout(ms(1), lock.run(|_| pending::<()>())).await.is_err());
+    }
+    let started = Instant::now();
+    let delays = ["a", "b", "c", "d"].map(async |name| {
+        drop(lock(name).acquire().await.unwrap());
+        started.elapsed().as_millis()
+    });
+    assert_eq!(futures_util::future::join_all(delays).await, [997, 998, 124, 0]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn delay_recurs_on_a_quiet_lock_but_not_on_a_hot_one() {
     for (finished_calls, delays) in [(1, 10), (9, 1)] {
         let lock = Store::new().client().lock("a").unwrap();

@@ -53,6 +53,8 @@ impl Lock {
     /// fails with the outage, such as [`TimedOut`](crate::ErrorKind::TimedOut). Against a healthy server the result is
     /// the hold or `Busy`, however short the limit.
     ///
+    /// The limit also shortens the delay of the release after a [cancelled `run`](Self::run#cancel-safety).
+    ///
     /// # Overload
     ///
     /// If the server cannot keep up with this client's requests, a call waits in the client, within the bounds above. If
@@ -72,7 +74,7 @@ impl Lock {
     #[doc(alias("try_lock_for", "lock_timeout", "timeout", "waitTime"))]
     #[must_use = "this returns a new handle and leaves the original unchanged"]
     pub fn max_wait(&self, limit: Duration) -> Self {
-        Self { patience: Patience::Limited(limit), ..self.clone() }
+        Self { patience: Patience::Limited(limit), ..self.clone() }.with(|spec| spec.max_wait = Some(limit))
     }
 
     /// Returns a handle whose calls fail with [`ErrorKind::Busy`](crate::ErrorKind::Busy) unless the lock is free and has
@@ -88,7 +90,7 @@ impl Lock {
     #[doc(alias("try_lock", "tryLock"))]
     #[must_use = "this returns a new handle and leaves the original unchanged"]
     pub fn no_wait(&self) -> Self {
-        Self { patience: Patience::NoWait, ..self.clone() }
+        Self { patience: Patience::NoWait, ..self.clone() }.with(|spec| spec.max_wait = None)
     }
 
     /// Renews each hold every third of `lease` while its guard lives. This is the default, with the client's

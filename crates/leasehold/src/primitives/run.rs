@@ -46,6 +46,9 @@ impl Lock {
     /// has started.** The client counts such calls in the metric `leasehold_abandoned_work_total`, and logs a warning at most
     /// once a minute.
     ///
+    /// With [`max_wait`](Self::max_wait), the delay is at most half of that limit, so that waiters with the same limit
+    /// still get the lock. With [`no_wait`](Self::no_wait), it is 1 s.
+    ///
     /// To keep a hot lock working, the client limits these delays. It releases the lock at once if, in the last 30 to 60 s:
     ///
     /// - Three waits for the lock were dropped.

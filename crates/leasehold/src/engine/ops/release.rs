@@ -83,7 +83,7 @@ pub(crate) fn release_in_background(context: &Context, record: &Record) {
     let was_cancelled = abandoned == Some(IfAbandoned::ReleaseAndWarn);
     if was_cancelled {
         let now = context.now();
-        let delay = context.release_delays.lock().delay(&record.keys, record.has_waited, now);
+        let delay = context.release_delays.lock().delay(record, now);
         // A runtime that shuts down polls no work, so the delays of all its tasks count from the start of the shutdown.
         guard.not_before = delay.map(|delay| now + delay.saturating_sub(shutdown::time_waited()));
     }

@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::limit::Limit;
 use super::phase::Phase;
+use super::release_delay;
 use super::spec::Spec;
 use super::stop::Stop;
 use super::usage::{IfAbandoned, Usage};
@@ -39,6 +40,8 @@ pub(crate) struct Record {
     pub(crate) has_waited: bool,
     /// The number of a numbered permit plus one, which takes half the space of an `Option<u16>`.
     number: Option<NonZeroU16>,
+    /// The delay of the release after dropped work. It is in milliseconds, which keeps the record small.
+    release_delay: u16,
     /// The label of the hold's metrics.
     pub(crate) class: Class,
     /// When the hold began, from which its duration is measured.
@@ -108,6 +111,10 @@ impl Record {
             is_from_spawned_work: false,
             has_waited: false,
             number: None,
+            release_delay: release_delay::for_max_wait(spec.max_wait)
+                .as_millis()
+                .try_into()
+                .unwrap_or(u16::MAX),
             class: spec.class.clone(),
             acquired_at: now,
             min_hold: AtomicU64::new(micros(spec.min_hold)),
@@ -160,6 +167,10 @@ impl Record {
 
     pub(crate) fn mark_leadership(&self) {
         self.status.lock().is_leadership = true;
+    }
+
+    pub(super) fn release_delay(&self) -> Duration {
+        Duration::from_millis(self.release_delay.into())
     }
 
     pub(crate) fn min_hold(&self) -> Duration {

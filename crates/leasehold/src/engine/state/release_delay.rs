@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::record::Record;
 use crate::base::{Keys, Moment};
 
 const DELAY: Duration = Duration::from_secs(1);
@@ -23,6 +24,12 @@ const HOT_CALLS: u32 = 8;
 
 /// The most locks that are remembered in one period. A further lock is delayed only if its hold has not waited.
 const MAX_LOCKS: usize = 4_096;
+
+/// Returns the delay for a handle with this `max_wait`. Other callers probably have the same limit, and a delay must leave
+/// them time to get the lock.
+pub(super) fn for_max_wait(max_wait: Option<Duration>) -> Duration {
+    max_wait.map_or(DELAY, |limit| DELAY.min(limit / 2))
+}
 
 #[derive(Default)]
 pub(crate) struct ReleaseDelays {
@@ -65,7 +72,9 @@ impl ReleaseDelays {
     }
 
     /// Returns how long to delay the release of a hold whose work was dropped, or `None` to release it at once.
-    pub(crate) fn delay(&mut self, keys: &Keys, has_waited: bool, now: Moment) -> Option<Duration> {
+    pub(crate) fn delay(&mut self, record: &Record, now: Moment) -> Option<Duration> {
+        let keys = &record.keys;
+        let delay = Some(record.release_delay()).filter(|delay| !delay.is_zero())?;
         self.advance(now);
         let [current, previous] = [&self.current, &self.previous]
             .map(|period| period.get(keys.name()).copied().unwrap_or_default());
@@ -76,13 +85,13 @@ impl ReleaseDelays {
         // From now on, the lock's calls are counted.
         let events = self.events(keys, now);
         // A lock with a queue loses a second of throughput with each delay, even if no wait is dropped.
-        if has_waited {
+        if record.has_waited {
             if current.has_delayed_queue || previous.has_delayed_queue {
                 return None;
             }
             events?.has_delayed_queue = true;
         }
-        Some(DELAY)
+        Some(delay)
     }
 
     /// Returns a lock's events in the current period, or `None` if there is no room for them.

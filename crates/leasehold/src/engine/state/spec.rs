@@ -21,6 +21,9 @@ pub(crate) struct Spec {
     pub(crate) stall_after: Option<Duration>,
     /// The lock stays unavailable for this long after it was acquired, even if it is released.
     pub(crate) min_hold: Duration,
+    /// The handle's `max_wait`, which limits the delay of the release after dropped work. A call's own wait can be
+    /// shorter. `None` without a limit, and with `no_wait`.
+    pub(crate) max_wait: Option<Duration>,
     /// The caller does not join a queue of this length. Zero means no limit.
     pub(crate) max_waiters: u32,
     /// A grant is claimed before the caller gets its guard.
@@ -46,6 +49,7 @@ impl Spec {
             max_hold: None,
             stall_after: None,
             min_hold: Duration::ZERO,
+            max_wait: None,
             max_waiters: 0,
             confirm_first: false,
             is_standby: false,

@@ -81,7 +81,7 @@ struct Unsent<'a> {
     backlog: VecDeque<ActiveJob<'a>>,
     /// The jobs that wait for a retry or for their server.
     failing: VecDeque<ActiveJob<'a>>,
-    /// The releases that must not be sent yet. They were queued in about the order in which they are due.
+    /// The releases that must not be sent yet. They are in the order in which they are due.
     delayed: VecDeque<ActiveJob<'a>>,
 }
 
@@ -95,7 +95,8 @@ impl<'a> Unsent<'a> {
                 &format_args!("{MAX_BACKLOG} releases are waiting to be sent"),
             );
         } else if active.job.not_before.is_some() {
-            self.delayed.push_back(active);
+            let index = self.delayed.partition_point(|other| other.job.not_before <= active.job.not_before);
+            self.delayed.insert(index, active);
         } else if active.job.waits_for_room() {
             self.backlog.push_back(active);
         } else {
