@@ -31,6 +31,10 @@ fn program() {
     let hold = async |name: &str| acquire_free(&client.lock(name).unwrap()).await;
     match scenario {
         "main" => runtime.block_on(async { drop(hold("a").await) }),
+        "closed" => runtime.block_on(async {
+            let _guard = hold("a").await;
+            client.close_within(ms(100)).await;
+        }),
         "outside" => drop(runtime.block_on(hold("a"))),
         "tasks" => runtime.block_on(async {
             let mut guards = tokio::task::JoinSet::new();
@@ -107,6 +111,11 @@ async fn assert_exit_releases(scenario: &str) {
 #[tokio::test]
 async fn a_guard_in_main_is_released() {
     assert_exit_releases("main").await;
+}
+
+#[tokio::test]
+async fn a_guard_in_main_is_released_after_closing_has_timed_out() {
+    assert_exit_releases("closed").await;
 }
 
 #[tokio::test]

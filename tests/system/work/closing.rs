@@ -197,16 +197,24 @@ async fn guard_keeps_its_lock_until_it_is_released_or_dropped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn locks_of_guards_that_outlast_the_limit_are_left_to_expire_with_one_warning() {
+async fn locks_of_guards_that_are_kept_after_the_limit_expire_with_one_warning() {
     let log = Log::capture();
     let (client, rival) = client_and_rival();
-    let guards = client.all(["a", "b", "c", "d", "e"]).unwrap().acquire().await.unwrap();
+    let _guards = client.all(["a", "b", "c", "d", "e"]).unwrap().acquire().await.unwrap();
     client.close_within(SECOND).await;
-    drop(guards);
     assert_eq!(seconds_to_acquire(&rival).await, 29);
     let lines = log.containing("closing timed out");
     let names = r#"locks=5 examples=["a", "b", "c"]"#;
     assert!(matches!(&lines[..], [line] if line.contains(names)), "{lines:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn work_that_ends_after_the_limit_releases_nothing_while_a_guard_keeps_the_client_connected() {
+    let (client, rival) = client_and_rival();
+    let _guard = client.lock("b").unwrap().acquire().await.unwrap();
+    assert!(timeout(SECOND, client.lock("a").unwrap().run_spawned(|_| pending::<()>())).await.is_err());
+    client.close_within(SECOND).await;
+    assert!(seconds_to_acquire(&rival).await >= (LEASE * 2 / 3).as_secs());
 }
 
 #[tokio::test(start_paused = true)]

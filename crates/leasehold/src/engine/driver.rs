@@ -3,6 +3,7 @@
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::runtime::Handle;
@@ -37,6 +38,8 @@ pub(crate) struct Driver {
     abort_handles: Vec<AbortHandle>,
     /// The tasks that `stop` has yet to wait for.
     tasks: Mutex<Vec<JoinHandle<()>>>,
+    /// A call of `close` has reached its limit, and has decided when the tasks end.
+    has_timed_out: AtomicBool,
 }
 
 impl Driver {
@@ -91,7 +94,14 @@ impl Driver {
             }),
         ];
         let abort_handles = tasks.iter().map(JoinHandle::abort_handle).collect();
-        let driver = Arc::new(Self { context, background, stop, abort_handles, tasks: Mutex::new(tasks) });
+        let driver = Arc::new(Self {
+            context,
+            background,
+            stop,
+            abort_handles,
+            tasks: Mutex::new(tasks),
+            has_timed_out: AtomicBool::new(false),
+        });
         if let Some(backstop) = &driver.context.backstop {
             backstop.register(Arc::downgrade(&driver) as _);
         }
@@ -128,6 +138,26 @@ impl Driver {
         // The aborted cleanup task will not finish the queued releases, so a concurrent `close` must stop waiting.
         self.context.cleanup.abandon();
         self.context.backend.close(Duration::ZERO).await;
+    }
+
+    /// Ends the tasks when the remaining releases have finished, or else at `deadline`.
+    fn stop_by(self: &Arc<Self>, deadline: Moment) {
+        let context = self.context.clone();
+        // Weak, because dropping the last handle must still stop the tasks.
+        let driver = Arc::downgrade(self);
+        self.background.spawn(async move {
+            let is_idle = tokio::select! {
+                biased;
+                () = context.cleanup.idle() => true,
+                () = context.clock.sleep_until(deadline) => false,
+            };
+            let Some(driver) = driver.upgrade() else { return };
+            if is_idle {
+                driver.stop.cancel();
+            } else {
+                driver.abort().await;
+            }
+        });
     }
 }
 
@@ -166,7 +196,7 @@ async fn panicked(task: &'static str, run: impl Future<Output = ()>) -> bool {
 /// Closes the client, and gives up on the remaining releases after `within`. Waiters are cancelled first, so that
 /// releasing the holds does not grant a lock to them. Spawned work can use the client until it ends, but it
 /// cannot acquire or wait in the last fifth of `within`.
-pub(crate) async fn close(driver: &Driver, within: Duration) {
+pub(crate) async fn close(driver: &Arc<Driver>, within: Duration) {
     // Closing cannot report an error, so a caller without a runtime uses the timers of the background thread.
     let lacks_runtime = Handle::try_current().is_err_and(|error| error.is_missing_context());
     let thread = lacks_runtime.then(Background::start).and_then(Result::ok);
@@ -178,7 +208,7 @@ pub(crate) async fn close(driver: &Driver, within: Duration) {
     .await;
 }
 
-async fn close_in_runtime(driver: &Driver, within: Duration) {
+async fn close_in_runtime(driver: &Arc<Driver>, within: Duration) {
     let context = &driver.context;
     // A process that inherited the client through `fork` has none of its tasks, and the parent still uses the locks.
     if context.is_forked() {
@@ -211,12 +241,18 @@ async fn close_in_runtime(driver: &Driver, within: Duration) {
         context.cleanup.idle().await;
         driver.stop().await;
     };
-    if tokio::time::timeout(within, graceful).await.is_err() {
+    if tokio::time::timeout(within, graceful).await.is_err()
+        && !driver.has_timed_out.swap(true, Ordering::Relaxed)
+    {
         cancel_waits(context, Lifecycle::Closed);
         // The time may have run out before `graceful` reached the holds. Those of spawned work are left to expire.
         end_holds(context, Lifecycle::Draining);
+        let last_deadline = allow_late_releases(context);
         let left = leave_to_expire(context);
-        driver.abort().await;
+        match last_deadline {
+            Some(deadline) => driver.stop_by(deadline),
+            None => driver.abort().await,
+        }
         warn_of_timeout(within, &left);
     }
 }
@@ -251,8 +287,14 @@ fn end_holds(context: &Context, lifecycle: Lifecycle) -> usize {
     records.len()
 }
 
-/// Ends the holds whose work or guards have outlasted the time for closing, and returns them. Their locks are left to
-/// expire, because a release would let the next holder start while the current one may still be working.
+/// Lets the guards without work release their locks after the time for closing. Returns the last deadline of their holds.
+fn allow_late_releases(context: &Context) -> Option<Moment> {
+    let records = context.table().held_records();
+    records.iter().filter(|record| work::allow_late_release(record)).map(|record| record.deadline()).max()
+}
+
+/// Ends the holds whose work or guards have outlasted the time for closing, and returns them. Their locks are not
+/// released, because that would let the next holder start while the current one may still be working.
 fn leave_to_expire(context: &Context) -> Vec<Arc<Record>> {
     let mut records = context.table().held_records();
     // This returns `false` if the hold has ended in the meantime.
@@ -272,7 +314,7 @@ fn warn_of_timeout(within: Duration, left: &[Arc<Record>]) {
         ?within,
         locks = left.len(),
         ?examples,
-        "closing timed out while guards or work still used locks, which stay taken until their leases expire; release \
-         your guards before you close the client"
+        "closing timed out while guards or work still used locks, which may stay taken until their leases expire; \
+         release your guards before you close the client"
     );
 }

@@ -8,7 +8,7 @@ use tracing::warn;
 use super::loss;
 use crate::base::{LostReason, metrics, panic};
 use crate::engine::context::Context;
-use crate::engine::state::{Record, Usage, WorkKind};
+use crate::engine::state::{HoldEnding, Record, ReleaseJob, Usage, WorkKind};
 
 /// Ends a hold because the client is closing: its users see the loss at once, but the lock stays until its work and its
 /// last guard are gone.
@@ -56,10 +56,16 @@ fn continue_closing(context: &Context, record: &Record, mut usage: MutexGuard<'_
     // While either remains, the flag makes `end_work` and `end_guards` call this function again. Otherwise it is
     // cleared, so that work that ends later does not finish the release a second time.
     usage.is_closing = is_in_use;
+    let is_late = usage.is_released_late;
     // Observers may call into the client and lock `usage`, so it is unlocked before they are notified.
     drop(usage);
     record.publish_end();
     if !is_in_use {
+        // `lose` queues no release for a hold that has ended. If it races with the end of the hold, it may queue a second
+        // one, which finds nothing to release.
+        if is_late {
+            context.queue_release(ReleaseJob::for_hold(record, HoldEnding::Reported));
+        }
         // This runs in destructors, and a tracing subscriber may panic.
         panic::contain("close", || loss::lose(context, record, LostReason::Closed));
         // Matches `release_started` in `close_hold`. The release that `lose` has queued is counted separately.
@@ -67,8 +73,17 @@ fn continue_closing(context: &Context, record: &Record, mut usage: MutexGuard<'_
     }
 }
 
-/// Ends a hold without releasing it, because its work may still have effects: closing has timed out during the work, or
-/// the runtime has dropped its spawned work. Returns `false` if the hold had already ended.
+/// Lets the last guard of a closing hold release the lock even after the hold has ended. Returns `false`, and changes
+/// nothing, if unfinished work relies on the hold.
+pub(crate) fn allow_late_release(record: &Record) -> bool {
+    // A hold that spawned work has acquired is not closing until that work has finished.
+    let Some(mut usage) = record.usage_if_closing().filter(|usage| !usage.has_work()) else { return false };
+    usage.is_released_late = true;
+    true
+}
+
+/// Ends a hold without releasing it, because its users may still have effects: closing has timed out, or the runtime has
+/// dropped its spawned work. Returns `false` if the hold had already ended.
 pub(crate) fn leave_to_expire(context: &Context, record: &Record) -> bool {
     if !record.mark_lost(LostReason::Closed) {
         return false;

@@ -14,6 +14,9 @@ pub(crate) struct Usage {
     pub(super) spawned: u32,
     /// The client is closing, and ends the hold when no work and no guard is left.
     pub(crate) is_closing: bool,
+    /// Closing has timed out while only guards relied on the hold. The last of them releases the lock, although the hold
+    /// has ended.
+    pub(crate) is_released_late: bool,
     /// Set if work was dropped before it completed. It decides how the hold ends if the last guard is dropped too.
     pub(super) abandoned: Option<IfAbandoned>,
     /// The number of guards that rely on the write side of a read-write lock. A downgrade takes effect on the server

@@ -25,8 +25,22 @@ fn close_keeps_its_time_limit_if_the_server_is_silent() {
         rig.world.network().machines[0].is_frozen = true;
         timeout(SHORT + ms(10), rig.client.close_within(SHORT)).await.unwrap();
         assert!(guards.iter().all(|guard| guard.state() == HoldState::Lost(LostReason::Closed)));
-        sleep(SECOND).await;
+        // The client stays connected for as long as dropping a guard could free a lock.
+        sleep(LEASE).await;
         assert_eq!(rig.process.task_count(), 0);
+    });
+}
+
+#[test]
+fn tasks_end_with_the_last_guard_that_has_outlasted_repeated_closing() {
+    Rig::run(async |rig| {
+        let guard = rig.hold("a", LEASE).await;
+        rig.client.close_within(SHORT).await;
+        rig.client.close_within(SHORT).await;
+        assert!(rig.exists("a"));
+        assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Closed));
+        sleep(SHORT).await;
+        assert_eq!((rig.exists("a"), rig.process.task_count()), (false, 0));
     });
 }
 
