@@ -134,8 +134,11 @@ impl Client {
     /// In the last fifth of `within`, new acquisitions and waits fail with `Closed` in spawned work too, so that long work
     /// ends between two of its locks. The work keeps the locks that it has.
     ///
-    /// At the limit, the remaining holds are lost and their locks are left to expire. The same applies to a release that
-    /// the server does not answer in time.
+    /// At the limit, the remaining holds are lost and are no longer renewed. The locks of unfinished work are left to expire.
+    /// The same applies to a release that the server does not answer in time.
+    ///
+    /// A guard without work still releases its lock when it is dropped after the limit. The client keeps its connections
+    /// until then, but at most until that lease ends.
     ///
     /// Only the task that polls a future can drop its work. If you keep such a future and no longer poll it, as after
     /// `select!` on `&mut future`, drop it before this call. Do not call this from work under a lock, because it would
@@ -295,8 +298,8 @@ impl Client {
     /// A call returns an error reply of the server unchanged. Any other error says whether the command may have run. So
     /// does a reply that ends the connection, such as `NOAUTH` or `CLUSTERDOWN`, because every call in flight receives it.
     ///
-    /// The fence works while the client is [closing](Self::close_within). After that, and in a forked child, calls fail at
-    /// once.
+    /// The fence works while the client is [closing](Self::close_within). Once its connections are closed, and in a
+    /// forked child, calls fail at once.
     ///
     /// # Errors
     ///
@@ -395,6 +398,9 @@ impl Client {
     /// It sends each primary a read and a write that has no effect, and opens the push connection if that is closed.
     /// With [acknowledgement](ClientBuilder::acknowledge), it writes and deletes an unused key and waits for the
     /// replicas. During an outage it returns after about one [command timeout](ClientBuilder::command_timeout).
+    ///
+    /// The first call on a cluster also waits for a connection to each primary, which may be distant. Until one of them
+    /// has replied, a call can take six command timeouts. A lazy client is not ready until it has first reached a server.
     ///
     /// The client is not ready during its pause of 3 s after a server's restart, or while it refuses acquisitions with
     /// [`ServerFull`](crate::ErrorKind::ServerFull).

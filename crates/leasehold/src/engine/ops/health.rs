@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
 use futures_util::future::try_join_all;
+use futures_util::stream::FuturesUnordered;
 use tokio::time::timeout;
 
 use crate::backend::api::{Backend, BackendError, Delivery};
@@ -12,6 +14,9 @@ use crate::types::{Error, Health};
 
 /// The most names that are tried to find one on each shard.
 const MAX_PROBE_NAMES: usize = 1_000;
+
+/// The most round trips that opening a connection takes, TLS included.
+const HANDSHAKE_ROUND_TRIPS: u32 = 8;
 
 /// Probes every shard that can store a name with this prefix. In an outage, it takes about one command timeout.
 pub(crate) async fn health(context: &Context, prefix: &str) -> Health {
@@ -63,21 +68,55 @@ async fn read_shards(context: &Context, prefix: &str) -> Result<(Vec<Keys>, bool
     let limit = context.settings.command_timeout;
     let name = |number: usize| Keys::new(prefix, &format!("leasehold:health:{number}"));
     let first = name(0).map_err(|error| Error::invalid(error.to_string()))?;
+    // A name determines its shard, so numbered names are tried until each shard has one.
+    let find_names =
+        || backend.one_per_shard(&mut (0..MAX_PROBE_NAMES).filter_map(|number| name(number).ok()));
     let probes = async {
-        // A client that connects on first use knows its shards only afterwards. `None` means that it is connected.
-        if let Some(connected) = backend.ready(&first, limit) {
-            connected.await?;
+        // A client that connects on first use knows its shards and their distance only afterwards.
+        if longest_round_trip(backend, &find_names()).is_zero()
+            && let Err(error) = connect(backend, &first, limit, Duration::ZERO).await
+        {
+            if backend.hash_slot(&first).is_none() {
+                return Err(error);
+            }
+            // The cluster has sent its slot map, so it may only be distant. The first shard that replies shows how far.
+            let names = find_names();
+            let attempts = names.iter().map(|keys| connect(backend, keys, limit, limit / 2));
+            attempts.collect::<FuturesUnordered<_>>().next().await.transpose()?;
         }
-        // A name determines its shard, so numbered names are tried until each shard has one.
-        let names = backend.one_per_shard(&mut (0..MAX_PROBE_NAMES).filter_map(|number| name(number).ok()));
-        let pushes = try_join_all(names.iter().map(|keys| read(backend, keys, limit))).await?;
+        let names = find_names();
+        let round_trip = longest_round_trip(backend, &names);
+        try_join_all(names.iter().map(|keys| connect(backend, keys, limit, round_trip))).await?;
+
+        // Slightly longer than the calls' own timeout, because their errors name the cause.
+        let overall = limit + limit / 10 + longest_round_trip(backend, &names) * 4;
+        let reads = try_join_all(names.iter().map(|keys| read(backend, keys, limit)));
+        let pushes =
+            timeout(overall, reads).await.map_err(|_| BackendError::timed_out(backend.address()))??;
         Ok((names, pushes.into_iter().all(|pushes| pushes)))
     };
-    // Slightly longer than the calls' own timeout, because their errors name the cause.
-    let overall = limit + limit / 10 + backend.status(&first).round_trip * 4;
-    let timed_out = |_| Err(BackendError::timed_out(backend.address()));
     // These requests write nothing, so `without_effect` clears the error's `may_have_run`.
-    Ok(timeout(overall, probes).await.unwrap_or_else(timed_out).map_err(BackendError::without_effect)?)
+    Ok(probes.await.map_err(BackendError::without_effect)?)
+}
+
+/// Returns the round trip to the most distant of these shards, or zero if none has replied yet.
+fn longest_round_trip(backend: &dyn Backend, names: &[Keys]) -> Duration {
+    names.iter().map(|keys| backend.status(keys).round_trip).max().unwrap_or_default()
+}
+
+/// Waits for a connection to the shard of `keys`. A cluster's client connects to a shard on first use, so a shard that
+/// has never replied also gets the time for a handshake with this `round_trip`.
+async fn connect(
+    backend: &dyn Backend,
+    keys: &Keys,
+    limit: Duration,
+    round_trip: Duration,
+) -> Result<(), BackendError> {
+    let is_new = backend.status(keys).round_trip.is_zero();
+    let limit = if is_new { limit + round_trip * HANDSHAKE_ROUND_TRIPS } else { limit };
+    // `None` means that the client is connected.
+    let Some(connected) = backend.ready(keys, limit) else { return Ok(()) };
+    connected.await
 }
 
 /// Reads an unused lock, and subscribes as one of its waiters would. Returns `true` if the shard delivers push

@@ -52,6 +52,19 @@ fn many_holds_in_a_distant_cluster_are_tracked_soon_after_their_first_renewal() 
 }
 
 #[test]
+fn the_first_health_check_of_a_distant_cluster_is_ready() {
+    for (round_trip, is_lazy) in [(150, true), (280, false), (500, false)] {
+        Scene::run(Layout::Cluster, async |scene| {
+            set_round_trip(&scene, round_trip);
+            let builder = scene.deployment.builder();
+            let peer = if is_lazy { scene.lazy_peer("a", builder) } else { scene.peer("a", builder).await };
+            let health = peer.client().health().await;
+            assert!(health.is_ready(), "{round_trip} ms: {health}");
+        });
+    }
+}
+
+#[test]
 fn holds_that_are_too_many_to_track_at_once_are_logged_once() {
     Scene::run(Layout::Cluster, async |scene| {
         set_round_trip(&scene, 100);
