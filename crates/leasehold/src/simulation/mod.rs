@@ -118,3 +118,9 @@ fn random_client_faults_preserve_mutual_exclusion() {
 fn default_clients_preserve_mutual_exclusion_through_failovers_and_replica_faults() {
     run_seeds(24..27);
 }
+
+/// This seed uses Sentinel and a lease of 30 s, whose grants last long enough to outlive the old primary.
+#[test]
+fn default_clients_with_a_long_lease_preserve_mutual_exclusion_through_a_planned_failover() {
+    random::run(29);
+}

@@ -257,10 +257,16 @@ impl Injector<'_> {
             // Default clients ask for a confirmation after 2 s, which can be before or after the promotion.
             deployment.set_detection(Duration::from_secs(self.rng.u64(1..=4)));
         }
+        // A later failover may wait in vain for the clients to count a replica that has lapsed.
+        let mut needs_failover = self.plan.severity == Severity::Replication;
         while self.plan.severity != Severity::Clients
             && let Some(duration) = self.next().await
         {
-            let fault = self.rng.choice(self.server_faults()).unwrap();
+            let mut faults = self.server_faults();
+            if std::mem::take(&mut needs_failover) {
+                faults.retain(|fault| matches!(fault, Failover(how) if how.loses_writes()));
+            }
+            let fault = self.rng.choice(faults).unwrap();
             let machine = self.rng.usize(deployment.machines());
             let name = self.rng.choice(NAMES).unwrap();
             let shard = deployment.shard_of(name);

@@ -6,6 +6,7 @@ mod fence_recovery;
 mod fenced;
 mod fleet;
 mod plan;
+mod planned;
 mod protection;
 mod rush;
 mod slots;
@@ -80,6 +81,10 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
         faults::inject(world, &history, &mut fleet, &mut deployment, duration).await;
     }
     fleet.finish_shutdowns().await;
+    if plan.severity == Severity::Replication {
+        assert!(failovers() > 0, "no failover has happened among the faults");
+        planned::fail_over(world, &history, &fleet, &mut deployment).await;
+    }
     history.note(Event::FaultsEnded);
     let faults_ended = world.now();
 
@@ -98,7 +103,7 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
     sleep((faults_ended + RECOVERY_TIME).saturating_sub(world.now())).await;
     for member in &fleet.members {
         fence_recovery::check_recovered(&fleet, member).await;
-        check_recovered(plan.layout, member).await;
+        check_recovered(member).await;
     }
     // This also drains the queue that `check_progress` uses. A failover can bring back waiters that had left it, and
     // each of those can block a busy lock for one claim time.
@@ -134,16 +139,15 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
         simulated: world.now(),
         plan,
         holds: recorded.holds().len(),
-        failovers: Trace::current().count("Failover("),
+        failovers: failovers(),
     }
 }
 
-async fn check_recovered(layout: Layout, Member { client, process, link, .. }: &Member) {
-    if layout == Layout::Cluster && !link.distance.is_zero() {
-        // The workload may have left a shard unused, and a distant one takes longer to connect to than `health` waits.
-        let _ = client.health().await;
-        sleep(Duration::from_secs(1)).await;
-    }
+fn failovers() -> usize {
+    Trace::current().count("Failover(")
+}
+
+async fn check_recovered(Member { client, process, .. }: &Member) {
     let health = client.health().await;
     assert!(health.is_ready() && health.holds() == 0, "{} has not recovered: {health}", process.name);
     let attempt = client.lock(&process.name).unwrap().no_wait().acquire().await;
