@@ -38,6 +38,8 @@ enum Effect {
     TwoHolders,
     /// As `TwoHolders`, and calls may find foreign data.
     ForeignData,
+    /// As `TwoHolders`. A waiter whose queue has vanished can leave its entry until the waiters hash expires.
+    Evictions,
 }
 
 fn check(layout: Layout, effect: Effect, fault: impl AsyncFn(&mut Scene)) {
@@ -47,7 +49,7 @@ fn check(layout: Layout, effect: Effect, fault: impl AsyncFn(&mut Scene)) {
         let ack = match effect {
             Effect::AcknowledgedHoldsLost => Some(Ack::replicas(1).timeout(ms(100))),
             // Otherwise a failover would leave nothing for the fence to refuse.
-            Effect::TwoHolders => Some(Ack::none()),
+            Effect::TwoHolders | Effect::Evictions => Some(Ack::none()),
             _ => None,
         };
         let builder = ack.into_iter().fold(builder, ClientBuilder::acknowledge);
@@ -59,7 +61,7 @@ fn check(layout: Layout, effect: Effect, fault: impl AsyncFn(&mut Scene)) {
         load.wait_for_progress().await;
 
         let mut rules = vec![Rule::Tokens, Rule::Fence, Rule::Replay, Rule::Progress(PROGRESS_LIMIT)];
-        if matches!(effect, Effect::TwoHolders | Effect::ForeignData) {
+        if matches!(effect, Effect::TwoHolders | Effect::ForeignData | Effect::Evictions) {
             scene.history.note_data_loss();
         } else {
             rules.push(Rule::Exclusion);
@@ -75,7 +77,9 @@ fn check(layout: Layout, effect: Effect, fault: impl AsyncFn(&mut Scene)) {
         assert_eq!(errors.is_empty(), !matches!(effect, Effect::Refused(_)));
         idle.handle("after", Kind::Lock, LONG_LEASE).acquire().await.unwrap().release().await.unwrap();
         sleep(PROGRESS_LIMIT).await;
-        scene.assert_clean(&load.names);
+        let mut leftovers = scene.deployment.leftovers(&load.names);
+        leftovers.retain(|key| effect != Effect::Evictions || !key.ends_with(":waiters"));
+        scene.history.check_leftovers(leftovers);
         let history = scene.history.check(&rules);
         let long_holds = history.holds().into_iter().filter(|hold| hold.lock.starts_with("holding"));
         assert!(effect != Effect::ShortHoldsLost || long_holds.count() == 3, "a long hold was lost");
@@ -247,7 +251,7 @@ fn fault_f1_restart_without_data() {
 
 #[test]
 fn fault_f12_keys_are_evicted() {
-    check(Layout::Standalone, Effect::TwoHolders, async |scene| {
+    check(Layout::Standalone, Effect::Evictions, async |scene| {
         for step in 1..=5 {
             keys(scene).iter().step_by(step).for_each(|key| scene.world.network().admin(0, &["DEL", key]));
             sleep(ms(300)).await;
