@@ -296,7 +296,7 @@ impl RedisFence {
             }
             Route::LockClient(transport) => {
                 let remaining = self.timeout.map(|timeout| timeout.saturating_sub(started.elapsed()));
-                transport.send(command, mark, arguments, remaining).await.map_err(explain)
+                transport.send(command, mark, arguments, remaining, is_accepted).await.map_err(explain)
             }
         }
     }
@@ -433,6 +433,11 @@ fn log_command_on_mark(mark: &[u8]) {
 
 #[cfg(not(feature = "tracing"))]
 fn log_command_on_mark(_: &[u8]) {}
+
+/// Returns `true` if this reply of `fenced.lua`, which still has its call ID, accepts the token.
+fn is_accepted(reply: &Value) -> bool {
+    matches!(reply, Value::Array(fields) if fields.get(1).and_then(Value::as_bytes) == Some(b"ok"))
+}
 
 fn has_inexact_integer(reply: &Value) -> bool {
     match reply {

@@ -26,6 +26,7 @@ impl Transport for FenceTransport {
         key: &'a [u8],
         arguments: Vec<Bytes>,
         timeout: Option<Duration>,
+        has_effect: fn(&Value) -> bool,
     ) -> BoxFuture<'a, Result<Value, Error>> {
         Box::pin(async move {
             if let Err(error) = self.driver.context.ensure_not_forked() {
@@ -37,7 +38,7 @@ impl Transport for FenceTransport {
                     format!("a fenced call needs a tokio runtime; {NOT_RUN}"),
                 ));
             }
-            match self.router.send_fenced(command, key, &arguments, timeout).await {
+            match self.router.send_fenced(command, key, &arguments, timeout, has_effect).await {
                 Ok(Err(reply)) if Failure::of(&reply) == Failure::SharedReply => {
                     Err(Error::new(reply.kind().clone(), format!("{}; {MAY_HAVE_RUN}", reply.details())))
                 }

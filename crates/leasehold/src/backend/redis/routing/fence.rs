@@ -23,6 +23,7 @@ impl Router {
         key: &[u8],
         arguments: &[Bytes],
         timeout: Option<Duration>,
+        _has_effect: fn(&fred::types::Value) -> bool,
     ) -> Result<FencedReply> {
         let connector = &self.routes.connector;
         let deadline = timeout.map(|timeout| connector.now() + timeout);
