@@ -32,7 +32,7 @@ pub(super) async fn check_recovered(fleet: &Fleet, Member { single, process, .. 
     }
 }
 
-/// After all connections have closed, fenced calls work at most one opening of a connection later than lock calls.
+/// After all connections have closed, fenced calls work later than lock calls only by the opening of their own connections.
 pub(super) async fn check_reconnection(
     world: &World,
     fleet: &Fleet,
@@ -52,6 +52,8 @@ pub(super) async fn check_reconnection(
             first_success(world, async || fleet.shared.fenced.write(client, &token, 0).await.is_ok()),
         );
         let opening = FIRST_BACKOFF + handshake_delay + round_trip * OPENING_ROUND_TRIPS;
+        // The wait for the replicas has a connection of its own.
+        let opening = opening * (1 + u32::from(fleet.plan.acknowledges()));
         assert!(
             of_fence <= of_locks + opening + round_trip + RETRY_DELAY,
             "the locks of {} worked at {of_locks:?} and its fence at {of_fence:?}, but connecting takes {opening:?}",

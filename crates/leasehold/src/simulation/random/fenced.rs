@@ -22,6 +22,8 @@ pub(super) struct FencedWrites {
     plan: Plan,
     /// How often each write may run, according to its result. The index is its ID.
     allowed_runs: Mutex<Vec<RangeInclusive<u32>>>,
+    /// The key and the ID of each write that has succeeded.
+    confirmed: Mutex<Vec<(String, String)>>,
 }
 
 /// Returns a key in the cluster slot of `lock`.
@@ -36,7 +38,7 @@ pub(super) fn is_permanent(name: &str) -> bool {
 
 impl FencedWrites {
     pub(super) fn new(world: &World, plan: Plan) -> Self {
-        Self { world: world.clone(), plan, allowed_runs: Mutex::default() }
+        Self { world: world.clone(), plan, allowed_runs: Mutex::default(), confirmed: Mutex::default() }
     }
 
     /// Writes as a holder does. Without faults, only a rejected token or a closed client may fail that.
@@ -77,7 +79,23 @@ impl FencedWrites {
             Err(error) if error.to_string().contains("may or may not have run") => 0..=1,
             Err(_) => 0..=0,
         };
+        if result.is_ok() {
+            self.confirmed.lock().push((key("data", lock), id.to_string()));
+        }
         result
+    }
+
+    /// One of `primaries` has each write that has succeeded.
+    pub(super) fn check_none_is_lost(&self, primaries: &[usize]) {
+        for (key, id) in self.confirmed.lock().iter() {
+            let has_it = |primary: &usize| {
+                self.world
+                    .network()
+                    .with_server(*primary, |server| Executions::is_kept(server, key, id))
+                    .unwrap()
+            };
+            assert!(primaries.iter().any(has_it), "fenced write {id} has succeeded, but is lost");
+        }
     }
 
     /// No write runs twice, and a failed one has run only if its error says that it may have.

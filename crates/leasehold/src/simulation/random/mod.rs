@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use leasehold_testkit::Event;
+use leasehold_testkit::checkers::Rule;
 use tokio::time::{sleep, timeout};
 
 use self::fleet::{Fleet, Member};
@@ -119,6 +120,9 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
         .await;
     sleep(IDLE_TIME).await;
     fleet.shared.fenced.check_executions();
+    if plan.rules().contains(&Rule::Exclusion) {
+        fleet.shared.fenced.check_none_is_lost(&deployment.primaries());
+    }
     history.check_leftovers(leftovers(world, &deployment));
     for member in &fleet.members {
         check_idle(world, &deployment, member);

@@ -19,8 +19,13 @@ pub(in crate::simulation) struct Executions(BTreeMap<Bytes, u32>);
 impl Executions {
     /// Returns a write to the hash `key`, whose executions are counted under `id`.
     pub(in crate::simulation) fn write(key: &str, id: &str) -> FencedCommand {
-        // The first field keeps the hash from disappearing.
-        FencedCommand::new("HSET").key(key).arg("latest").arg(id).arg(id).arg(COUNTED)
+        FencedCommand::new("HSET").key(key).arg(format!("kept:{id}")).arg(id).arg(id).arg(COUNTED)
+    }
+
+    /// Returns `true` if `server` has the effect of the write `id` to the hash `key`.
+    pub(in crate::simulation) fn is_kept(server: &Server, key: &str, id: &str) -> bool {
+        let hash = server.entries().get(key.as_bytes());
+        hash.is_some_and(|hash| hash.field(format!("kept:{id}").as_bytes()).is_some())
     }
 
     pub(in crate::simulation) fn of(&self, id: &str) -> u32 {

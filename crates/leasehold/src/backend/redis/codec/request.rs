@@ -442,6 +442,16 @@ pub(crate) fn probe(keys: &Keys, writes: bool) -> Args {
     Args::new(2).arg(keys.name()).arg(keys.absent()).arg(u64::from(writes))
 }
 
+/// Encodes a call of `lock/touch.lua` for a lock.
+pub(crate) fn touch(keys: &Keys) -> Args {
+    Args::new(2).arg(keys.name()).arg(keys.absent())
+}
+
+/// Encodes a call of `lock/touch.lua` for a mark or a counter.
+pub(crate) fn touch_key(key: &[u8]) -> Args {
+    Args::with_raw_key(key)
+}
+
 /// Encodes a call of `lock/untrack.lua`.
 pub(crate) fn untrack(keys: &Keys) -> Args {
     Args::new(1).arg(keys.name())

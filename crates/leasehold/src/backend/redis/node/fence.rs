@@ -1,4 +1,4 @@
-//! A connection for the commands of `Client::redis_fence`.
+//! A connection for the commands of `Client::redis_fence` and `Client::issuer`.
 //!
 //! A fenced command can be large or slow, so it never shares a connection with the locks. It has a [`FenceLink`] of its own,
 //! and therefore affects neither their window, nor their detection of stalls, nor their round trip.
@@ -17,6 +17,7 @@ use futures_util::future::join;
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::timeout;
 
+use super::acknowledge::{Origin, fenced};
 use super::fence_calls::FenceCalls;
 use super::fence_link::FenceLink;
 use super::state::NodeState;
@@ -45,6 +46,20 @@ const MAX_TIMER_DELAY: Duration = Duration::from_millis(100);
 /// The server's reply to a fenced command, which may be an error. That includes a [`Failure::SharedReply`].
 pub(crate) type FencedReply = std::result::Result<Value, Error>;
 
+/// One attempt of a fenced call.
+#[derive(Clone, Copy)]
+pub(crate) struct FencedCall<'a> {
+    pub(crate) command: &'static str,
+    /// The mark or the counter.
+    pub(crate) key: &'a [u8],
+    pub(crate) arguments: &'a [Bytes],
+    /// The attempt fails if it cannot send the command by then.
+    pub(crate) send_by: Moment,
+    /// The end of the user's timeout. Without one, the reply has the default timeout.
+    pub(crate) deadline: Option<Moment>,
+    pub(crate) has_effect: fn(&Value) -> bool,
+}
+
 pub(crate) struct FenceConnection {
     state: Arc<NodeState>,
     link: FenceLink,
@@ -70,23 +85,33 @@ impl FenceConnection {
         join(supervise, self.state.closed.run_until_cancelled(self.return_credits())).await;
     }
 
-    /// Sends a command once. Without a `deadline`, the default timeout applies.
-    pub(crate) async fn send(
-        &self,
-        command: &'static str,
-        arguments: Vec<Bytes>,
-        deadline: Option<Moment>,
-    ) -> Result<FencedReply> {
+    /// Sends a command once, and waits until the replicas have its effect.
+    pub(crate) async fn send(&self, call: FencedCall<'_>) -> Result<FencedReply> {
         let state = &self.state;
-        let admitted = state.closed.run_until_cancelled(self.admit(&arguments, deadline)).await;
-        let (session, deadline) = admitted.ok_or_else(BackendError::closed)??;
+        let admitted = state.closed.run_until_cancelled(self.admit(call.arguments, call.send_by)).await;
+        let session = admitted.ok_or_else(BackendError::closed)??;
+        let origin = Origin::of_fenced_command(state, &session, call.key);
+        let reply = self.send_on(&session, call).await?;
+        if reply.as_ref().is_ok_and(call.has_effect) && !origin.is_exempt() {
+            let acknowledged =
+                Box::pin(fenced::acknowledge(state, &origin, session, call.key, call.deadline)).await;
+            // The router must not repeat the command, even if the error is a redirection.
+            acknowledged.map_err(|error| BackendError { may_have_run: true, redirect: None, ..error })?;
+        }
+        Ok(reply)
+    }
+
+    async fn send_on(&self, session: &Session, call: FencedCall<'_>) -> Result<FencedReply> {
+        let state = &self.state;
+        let deadline = call.deadline.unwrap_or_else(|| state.clock.now() + self.link.default_timeout());
         let remaining = deadline.since(state.clock.now());
         if remaining.is_zero() {
             return Err(self.explain_if_late(BackendError::overloaded(state.address()), deadline));
         }
         let _in_flight = self.calls.note_sent(deadline);
         let unanswered = PingOnDrop(&self.needs_ping);
-        let reply = self.link.links.send(&session, command, arguments, remaining.into()).await;
+        let reply =
+            self.link.links.send(session, call.command, call.arguments.to_vec(), remaining.into()).await;
         std::mem::forget(unanswered);
         let Err(error) = &reply else { return Ok(reply) };
         if is_demotion(error.details()) {
@@ -123,15 +148,10 @@ impl FenceConnection {
         self.link.links.note_demotion();
     }
 
-    /// Waits for the command's credits, in order of arrival, and then for a usable session. Also returns the deadline for
-    /// the reply.
-    async fn admit(&self, arguments: &[Bytes], deadline: Option<Moment>) -> Result<(Arc<Session>, Moment)> {
+    /// Waits for the command's credits, in order of arrival, and then for a usable session.
+    async fn admit(&self, arguments: &[Bytes], deadline: Moment) -> Result<Arc<Session>> {
         let _waiting = self.calls.note_waiting();
         self.link.probe_if_silent();
-        let deadline = match deadline {
-            Some(deadline) => deadline,
-            None => self.link.default_deadline().await,
-        };
         let admitted = async {
             // No `PING` returns credits without a session, so a call that is refused must not wait for them.
             self.link.session().await?;
@@ -139,8 +159,7 @@ impl FenceConnection {
             self.link.session().await
         };
         let admitted = timeout(deadline.since(self.state.clock.now()), admitted).await;
-        let session = admitted.map_err(|_| self.explain_if_late(self.link.not_sent(), deadline))??;
-        Ok((session, deadline))
+        admitted.map_err(|_| self.explain_if_late(self.link.not_sent(), deadline))?
     }
 
     async fn take_credits(&self, arguments: &[Bytes]) {

@@ -20,7 +20,7 @@ pub(super) mod connector;
 mod destination;
 pub(super) mod fence;
 mod fence_calls;
-pub(super) mod fence_link;
+mod fence_link;
 mod gate;
 mod hash_filter;
 mod host_name;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures_util::TryFutureExt as _;
 use futures_util::future::join_all;
+use tokio::sync::Semaphore;
 
 use super::map::Routes;
 use super::redirect::{Migration, classify, route};
@@ -33,6 +34,8 @@ pub(crate) struct Router {
     pub(super) address: String,
     /// The client has watched a lock.
     pub(super) has_watched: AtomicBool,
+    /// Bounds the fenced calls that wait for a primary after their first attempt.
+    pub(super) waiting_fenced_calls: Semaphore,
 }
 
 /// Reports a call that may write to a lock when the call ends, however it ends. The server's tracking skips the writes

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join;
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::backend::Router;
@@ -16,6 +17,8 @@ use crate::types::Topology;
 
 /// How long `connect` waits for the other Sentinels after the first has replied, because that one may be outdated.
 const SENTINEL_GRACE: Duration = Duration::from_millis(250);
+
+const MAX_WAITING_FENCED_CALLS: usize = 10_000;
 
 impl Router {
     /// Connects, and fails if the first attempt does.
@@ -73,7 +76,12 @@ impl Router {
         connector.config.is_routed = true;
         let routes = Arc::new(Routes::new(connector, endpoint.clone(), map_address));
         // Dropping it, also on an error or a cancellation, stops the tasks.
-        let router = Self { routes: routes.clone(), address: endpoint.describe(), has_watched: false.into() };
+        let router = Self {
+            routes: routes.clone(),
+            address: endpoint.describe(),
+            has_watched: false.into(),
+            waiting_fenced_calls: Semaphore::new(MAX_WAITING_FENCED_CALLS),
+        };
         if !matches!(route.topology(), Topology::Sentinel | Topology::Cluster) {
             let address = route.seeds.first().cloned().unwrap_or_else(|| Address::new(endpoint.address(), 0));
             let seed = Shard::new(address.clone(), Ok(endpoint.clone()));

@@ -1,42 +1,70 @@
-//! Routes the commands of `Client::redis_fence`.
+//! Routes the commands of `Client::redis_fence` and `Client::issuer`.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use fred::bytes::Bytes;
+use fred::types::Value;
 
 use super::backend::Router;
 use super::redirect::{Limit, Migration, route};
 use crate::backend::api::{BackendError, BackendErrorKind, Redirect, Result};
 use crate::backend::redis::codec::cluster;
+use crate::backend::redis::codec::error::{Failure, code};
 use crate::backend::redis::node::backend::RedisNode;
-use crate::backend::redis::node::fence::FencedReply;
-use crate::backend::redis::node::fence_link::BASE_TIMEOUT;
+use crate::backend::redis::node::fence::{FencedCall, FencedReply};
+
+/// How long a call without a timeout of its own waits for a primary. That outlasts a failover with default settings.
+const MAX_WAIT: Duration = Duration::from_secs(60);
+
+/// How long one attempt waits until it can send the command.
+const ATTEMPT: Duration = Duration::from_secs(1);
 
 impl Router {
     /// Sends a command to the primary of `key`. It is sent again only if it has certainly not run.
     ///
-    /// A `timeout` covers the whole call. Without one, each step has the default timeout, as in a lock call.
+    /// A reply for which `has_effect` is `true` waits for the replicas. A `timeout` covers the whole call.
     pub(crate) async fn send_fenced(
         &self,
         command: &'static str,
         key: &[u8],
         arguments: &[Bytes],
         timeout: Option<Duration>,
-        _has_effect: fn(&fred::types::Value) -> bool,
+        has_effect: fn(&Value) -> bool,
     ) -> Result<FencedReply> {
         let connector = &self.routes.connector;
         let deadline = timeout.map(|timeout| connector.now() + timeout);
-        if deadline.is_none() {
-            self.routes.first_search(connector.config.discovery_timeout()).await;
+        let give_up_at = deadline.unwrap_or(connector.now() + MAX_WAIT);
+        let mut place = None;
+        let mut failures = 0_u32;
+        loop {
+            let started = connector.now();
+            let send_by = give_up_at.min(started + ATTEMPT);
+            let result =
+                self.attempt(FencedCall { command, key, arguments, send_by, deadline, has_effect }).await;
+            if !lacks_primary(&result) {
+                return result;
+            }
+            place = place.or_else(|| self.waiting_fenced_calls.try_acquire().ok());
+            let retry_at =
+                connector.now().max(started + connector.config.backoff.delay(failures, &connector.rng));
+            if place.is_none() || retry_at >= give_up_at {
+                return result;
+            }
+            let delay = connector.background.clock().sleep_until(retry_at);
+            // The next attempt fails at once if the client has closed.
+            self.routes.closed.run_until_cancelled(delay).await;
+            failures = failures.saturating_add(1);
         }
-        let call = |node: Arc<RedisNode>, _| async move {
-            let fence = node.fence(|task| connector.spawn_on_same_link(task));
-            let reply = fence.send(command, arguments.to_vec(), deadline).await?;
+    }
+
+    async fn attempt(&self, call: FencedCall<'_>) -> Result<FencedReply> {
+        let connector = &self.routes.connector;
+        let send = |node: Arc<RedisNode>, _| async move {
+            let reply = node.fence(|task| connector.spawn_on_same_link(task)).send(call).await?;
             self.redirection(&reply).map_or(Ok(reply), Err)
         };
-        let limit = deadline.map_or(Limit::PerStep(BASE_TIMEOUT), Limit::Deadline);
-        route(&self.routes, key, limit, Migration::Wait, call).await
+        route(&self.routes, call.key, Limit::Deadline(call.send_by), Migration::Wait, send).await
     }
 
     /// Returns the error that makes the router follow a redirection. The caller gets every other reply unchanged.
@@ -47,5 +75,17 @@ impl Router {
             redirect: Some(Box::new(redirect)),
             ..BackendError::not_applied(BackendErrorKind::Refusing, text)
         })
+    }
+}
+
+/// Returns `true` if the command has certainly not run, because no primary could take it.
+fn lacks_primary(result: &Result<FencedReply>) -> bool {
+    match result {
+        Ok(Ok(_)) => false,
+        Ok(Err(reply)) => {
+            Failure::of(reply) == Failure::Reply
+                && matches!(code(reply.details()), "READONLY" | "MASTERDOWN" | "LOADING")
+        }
+        Err(error) => error.is_temporary() && !error.may_have_run,
     }
 }

@@ -144,14 +144,6 @@ impl Routes {
         }
     }
 
-    /// Waits for at most `limit` until a lazy client's first search for its primaries has ended.
-    pub(super) async fn first_search(&self, limit: Duration) {
-        let has_ended = |map: &Map| !matches!(map, Map::Unknown(None));
-        if !has_ended(&self.map.borrow()) {
-            Box::pin(self.closed.run_until_cancelled(timeout(limit, self.map.wait_for(has_ended)))).await;
-        }
-    }
-
     /// Returns the primary that stores a key, and waits for at most `limit` if that is not known yet.
     pub(super) async fn owner(&self, key: &[u8], limit: Duration) -> Result<Arc<Shard>> {
         if let Some(shard) = self.map.borrow().owner_of_key(key) {

@@ -27,7 +27,7 @@ fn sources(directories: &[&str]) -> Vec<(String, String)> {
 fn assembled_scripts_have_no_unknown_includes() {
     let library = Library::load();
     let mut scripts = sources(&ENTRY_POINTS);
-    assert_eq!(scripts.len(), 35);
+    assert_eq!(scripts.len(), 36);
     // Without an entry point, luacheck reports any function that uses a variable of its includer.
     let functions: Vec<_> =
         library.0.keys().copied().filter(|name| !["ISSUE", "RAISE"].contains(name)).collect();

@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use super::connection::{AckConnection, Acknowledged, read_wait, wait_command};
-use super::job::{Job, Replies, merge_probes};
+use super::job::{Job, Replies, merge};
 use super::wait::{History, LONGEST_WAIT, Wait};
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
 use crate::backend::redis::conn::Link;
@@ -99,7 +99,7 @@ async fn send_batch(
     history: &mut History,
 ) -> Result<()> {
     jobs.retain(|job| !job.callers.iter().all(oneshot::Sender::is_closed));
-    merge_probes(jobs);
+    merge(jobs);
     let counts: Vec<_> = jobs.iter().map(|job| job.commands.len()).collect();
     let writes = jobs.iter().any(|job| job.writes);
     let mut commands: Vec<_> = jobs.iter_mut().flat_map(|job| job.commands.drain(..)).collect();
@@ -124,7 +124,7 @@ async fn send_batch(
     let mut replies = replies.into_iter();
     for (job, count) in jobs.drain(..).zip(counts) {
         let replies = replies.by_ref().take(count).collect();
-        job.answer(Ok(Replies { replies, acknowledged: acknowledged.clone() }));
+        job.answer(Ok(Replies { replies, run_id: connection.run_id, acknowledged: acknowledged.clone() }));
     }
     Ok(())
 }

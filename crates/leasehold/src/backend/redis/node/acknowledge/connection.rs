@@ -11,13 +11,11 @@ use fred::types::Value;
 
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_demotion, is_reply};
-use crate::backend::redis::codec::request;
 use crate::backend::redis::conn::connection::{info_field, to_bytes};
 use crate::backend::redis::conn::transport::Command;
 use crate::backend::redis::conn::{Connection, Endpoint, Link, Purpose};
 use crate::backend::redis::node::destination::Destination;
 use crate::backend::redis::node::state::NodeState;
-use crate::backend::redis::scripts::SCRIPTS;
 use crate::lease::RunId;
 use crate::types::Ack;
 
@@ -27,7 +25,7 @@ const MAX_OPENS: usize = 8;
 pub(crate) struct AckConnection {
     connection: Connection,
     destination: Arc<Destination>,
-    run_id: Option<RunId>,
+    pub(super) run_id: Option<RunId>,
     is_kvrocks: bool,
     /// The latest pipeline has had all its replies, and none of them rules out another.
     pub(super) is_reusable: bool,
@@ -87,8 +85,7 @@ impl AckConnection {
     /// Kvrocks asks its replicas for an acknowledgement only when it sends them a write. It also skips a write that
     /// changes nothing, such as that of a renewal without an extension.
     pub(super) fn write_before_wait(&self, state: &NodeState) -> Option<Command> {
-        let keys = self.is_kvrocks.then(|| state.latest_call.keys())??;
-        Some(request::probe(&keys, true).into_command(&SCRIPTS.probe, true))
+        self.is_kvrocks.then(|| state.latest_call.touch())?
     }
 
     /// Sends a pipeline whose `WAIT` may block for `wait`. After an error, the connection must not be used again.
@@ -150,7 +147,7 @@ pub(super) fn read_wait(state: &NodeState, ack: Ack, reply: &Result<Value, Error
         Ok(_) => return Err(BackendError::unexpected_reply(command)),
         Err(error) if shows_replica(error) => {
             state.links.note_demotion();
-            let message = format!("{server} is no longer a primary, so no replica acknowledged the hold");
+            let message = format!("{server} is no longer a primary, so no replica acknowledged the write");
             return Err(BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message));
         }
         Err(error) if ends_connection(error) => return Err(state.errors.command(error)),

@@ -13,11 +13,9 @@ use super::connection::{AckConnection, read_wait, wait_command};
 use super::listing::Listing;
 use super::note_refused_wait;
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
-use crate::backend::redis::codec::request;
+use crate::backend::redis::conn::transport::Command;
 use crate::backend::redis::node::process::Process;
 use crate::backend::redis::node::state::NodeState;
-use crate::backend::redis::scripts::SCRIPTS;
-use crate::base::Keys;
 use crate::types::failover::SLOW_WAIT;
 use crate::types::{Ack, AckPolicy};
 
@@ -75,18 +73,20 @@ impl<'a> Counter<'a> {
             self.process.replicas.set_outdated(true);
             return Ok(());
         }
-        let keys = self.state.latest_call.keys();
-        let Some(keys) = keys.filter(|_| self.state.config.ack == AckPolicy::Counted) else { return Ok(()) };
+        let touch = self.state.latest_call.touch();
+        let Some(touch) = touch.filter(|_| self.state.config.ack == AckPolicy::Counted) else {
+            return Ok(());
+        };
         if self.process.replicas.latest_count().is_none() {
-            self.take_first_count(&keys, listing).await?;
+            self.take_first_count(&touch, listing).await?;
         } else {
-            self.look_for_more(&keys, listing).await;
+            self.look_for_more(&touch, listing).await;
         }
         self.process.replicas.set_outdated(false);
         Ok(())
     }
 
-    async fn take_first_count(&mut self, keys: &Keys, listing: Listing) -> Result<()> {
+    async fn take_first_count(&mut self, touch: &Command, listing: Listing) -> Result<()> {
         let Self { state, process, .. } = *self;
         let listed = state.witness.listed_replicas().await?;
         let mut trial = match listing {
@@ -99,7 +99,7 @@ impl<'a> Counter<'a> {
             Listing::Hidden => Trial { found: 0, enough: u32::MAX, limit: Some(SHORT_TRIAL) },
         };
         // A later trial finds the replicas that this one misses.
-        if let Some(refusal) = self.run(keys, &mut trial).await {
+        if let Some(refusal) = self.run(touch, &mut trial).await {
             process.replicas.start(0, listed > 0 || listing != Listing::Hidden);
             note_refused_wait(state, process, &refusal);
             return Ok(());
@@ -127,13 +127,13 @@ impl<'a> Counter<'a> {
         Ok(())
     }
 
-    async fn look_for_more(&mut self, keys: &Keys, listing: Listing) {
+    async fn look_for_more(&mut self, touch: &Command, listing: Listing) {
         let Self { state, process, .. } = *self;
         let may_rise = || process.replicas.count_to_raise(state.clock.now());
         let Some(count) = may_rise() else { return };
         let enough = if let Listing::Shown { online, .. } = listing { online } else { u32::MAX };
         let mut trial = Trial { found: count, enough, limit: self.is_due().then_some(SHORT_TRIAL) };
-        let refusal = self.run(keys, &mut trial).await;
+        let refusal = self.run(touch, &mut trial).await;
         // The count may have fallen during the trial.
         if trial.found > count && may_rise() == Some(count) {
             let replicas = trial.found;
@@ -146,7 +146,7 @@ impl<'a> Counter<'a> {
     }
 
     /// Runs a trial, unless it has nothing to find. Returns the error with which the server refuses `WAIT`, if it does.
-    async fn run(&mut self, keys: &Keys, trial: &mut Trial) -> Option<BackendError> {
+    async fn run(&mut self, touch: &Command, trial: &mut Trial) -> Option<BackendError> {
         let state = self.state;
         let open = self.connection.take();
         if trial.found >= trial.enough {
@@ -155,7 +155,7 @@ impl<'a> Counter<'a> {
         let report = |error: &_| debug!(server = state.address(), %error, "cannot test the replicas");
         let opened = AckConnection::reuse_or_open(open, state).await.inspect_err(report).ok()?;
         let limit = trial.limit.map_or(Duration::MAX, |limit| limit + state.links.round_trip() * 2);
-        let steps = trial.find_replicas(state, self.connection.insert(opened), keys);
+        let steps = trial.find_replicas(state, self.connection.insert(opened), touch);
         let error = timeout(limit, steps).await.ok()?.inspect_err(report).err()?;
         (error.kind == BackendErrorKind::Unsupported).then_some(error)
     }
@@ -167,12 +167,11 @@ impl Trial {
         &mut self,
         state: &NodeState,
         connection: &mut AckConnection,
-        keys: &Keys,
+        touch: &Command,
     ) -> Result<()> {
         while self.found < self.enough {
             let ack = Ack::replicas(self.found + 1).timeout(SLOW_WAIT);
-            let write = request::probe(keys, true).into_command(&SCRIPTS.probe, true);
-            let replies = connection.send(state, vec![write, wait_command(ack)], SLOW_WAIT).await?;
+            let replies = connection.send(state, vec![touch.clone(), wait_command(ack)], SLOW_WAIT).await?;
             let [written, waited] = &replies[..] else { return Err(BackendError::unexpected_reply("WAIT")) };
             if let Err(error) = written {
                 // Without a write, `WAIT` proves nothing. The lock may have moved, or the user may not use it.

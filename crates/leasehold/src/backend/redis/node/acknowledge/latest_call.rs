@@ -1,27 +1,31 @@
 //! The calls that may have to wait for replicas, as the monitor sees them.
 
-use crate::base::{Keys, Observable};
+use crate::backend::redis::codec::Args;
+use crate::backend::redis::conn::transport::Command;
+use crate::backend::redis::scripts::SCRIPTS;
+use crate::base::Observable;
 
 #[derive(Default)]
 pub(crate) struct LatestCall(Observable<State>);
 
 #[derive(Default)]
 struct State {
-    keys: Option<Keys>,
+    touch: Option<Command>,
     /// The monitor has not seen the call yet.
     is_new: bool,
 }
 
 impl LatestCall {
-    pub(super) fn note(&self, keys: &Keys) {
+    /// `touch` returns the arguments with which `touch.lua` writes beside the call's own key.
+    pub(super) fn note(&self, touch: impl FnOnce() -> Args) {
         if !self.0.borrow().is_new {
-            self.0.replace(State { keys: Some(keys.clone()), is_new: true });
+            self.0.replace(State { touch: Some(touch().into_command(&SCRIPTS.touch, true)), is_new: true });
         }
     }
 
-    /// Returns the lock of a recent call. The user may write to it, and it is in one of the server's hash slots.
-    pub(super) fn keys(&self) -> Option<Keys> {
-        self.0.borrow().keys.clone()
+    /// Returns a write that changes nothing. Its key is one that the user may write, and is in one of the server's hash slots.
+    pub(super) fn touch(&self) -> Option<Command> {
+        self.0.borrow().touch.clone()
     }
 
     /// Returns `true` if there has been a call since this method last ran.

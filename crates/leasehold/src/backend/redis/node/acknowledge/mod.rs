@@ -13,6 +13,7 @@ pub(super) mod calls;
 mod connection;
 pub(super) mod count;
 pub(super) mod counter;
+pub(super) mod fenced;
 pub(super) mod job;
 pub(super) mod latest_call;
 pub(super) mod listing;
@@ -30,7 +31,8 @@ use super::process::Process;
 use super::state::NodeState;
 use super::warnings::is_new;
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
-use crate::backend::redis::conn::Link;
+use crate::backend::redis::codec::request;
+use crate::backend::redis::conn::{Link, Session};
 use crate::base::Keys;
 use crate::lease::RunId;
 use crate::types::AckPolicy;
@@ -56,7 +58,7 @@ pub(super) fn is_required(state: &NodeState) -> Option<bool> {
 
 /// Returns whether a call for `keys`, which is about to be sent, must wait for replicas.
 pub(super) async fn decide(state: &NodeState, keys: &Keys, link: Link, limit: Duration) -> Result<bool> {
-    state.latest_call.note(keys);
+    state.latest_call.note(|| request::touch(keys));
     // The next connection may reach another process, to which the count does not apply.
     if state.config.ack == AckPolicy::Counted && state.links.pick(link).is_none() {
         Box::pin(state.session(link, limit)).await?;
@@ -96,8 +98,15 @@ pub(crate) struct Origin {
 impl Origin {
     /// Must be called before the call is sent. The first count is then taken while the call is in flight.
     pub(super) fn new(state: &Arc<NodeState>, keys: &Keys) -> Self {
-        state.latest_call.note(keys);
+        state.latest_call.note(|| request::touch(keys));
         Self { state: Arc::clone(state), run_id: state.links.run_id() }
+    }
+
+    /// Like [`new`](Self::new), for a command on `key` that is about to be sent on the fence's own `session`.
+    pub(super) fn of_fenced_command(state: &Arc<NodeState>, session: &Session, key: &[u8]) -> Self {
+        state.latest_call.note(|| request::touch_key(key));
+        // A proxy may report the run ID of another server on each connection.
+        Self { state: Arc::clone(state), run_id: session.channel_id().or_else(|| state.links.run_id()) }
     }
 
     /// Returns `true` if the call's holds are known to need no acknowledgement.

@@ -1,5 +1,6 @@
 //! The connections of `Client::redis_fence`.
 
+mod failovers;
 mod timeouts;
 
 use fred::error::{Error, ErrorKind as FredKind};
@@ -171,7 +172,6 @@ fn no_write_runs_twice_and_each_error_says_whether_it_may_have_run() {
         }
         let expected = [
             ("ok", 1),
-            ("the command has not run", 0),
             ("the command may or may not have run", 0),
             ("the command may or may not have run", 1),
         ];

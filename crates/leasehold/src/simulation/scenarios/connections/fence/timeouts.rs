@@ -43,49 +43,22 @@ fn a_reply_gets_a_second_and_two_round_trips_whatever_the_command_timeout_is() {
             f.world.network().latency = 100..=100;
             let claim = claim_of(&f.connect(f.builder().command_timeout(command_timeout)).await).await;
             f.freeze(0..1, true);
-            // The first call stalls the connection.
-            for outcome in ["may or may not", "has not run"] {
-                let started = Instant::now();
-                assert_error(increment(&claim).await, &FredKind::Timeout, &[outcome]);
-                assert!((ms(1_400)..ms(1_405)).contains(&started.elapsed()), "{:?}", started.elapsed());
-            }
-            sleep(LEASE * 2).await;
-            within(ms(1_405), increment(&claim)).await.unwrap_err();
+            let started = Instant::now();
+            assert_error(increment(&claim).await, &FredKind::Timeout, &["may or may not"]);
+            assert!((ms(1_400)..ms(1_405)).contains(&started.elapsed()), "{:?}", started.elapsed());
         });
     }
 }
 
 #[test]
-fn the_default_timeout_excludes_reconnecting_only_while_the_locks_are_connected() {
-    Fixture::run(Standalone, async |f| {
-        let claim = claim_of(&f.connect(f.builder()).await).await;
-        f.world.network().delay_handshakes(f.process.host, SECOND * 3);
-        f.reset(&f.connections()[2..]);
-        sleep(MOMENT).await;
-        increment(&claim).await.unwrap();
-
-        f.reset(&f.connections());
-        sleep(MOMENT).await;
-        assert_error(within(SECOND + ms(10), increment(&claim)).await, &FredKind::IO, &["has not run"]);
-    });
-}
-
-#[test]
-fn the_default_timeout_excludes_only_the_first_attempt_to_connect() {
+fn a_call_that_cannot_be_sent_fails_after_a_minute() {
     for layout in [Standalone, Sentinel, Cluster] {
         Fixture::run(layout, async |f| {
             f.freeze(f.deployment.machines(), true);
-            let fence = lazy_fence(&f, f.builder().connect_timeout(SECOND * 3));
-            for expected in [SECOND * 4, SECOND] {
-                let started = Instant::now();
-                let error = first_write(&fence).await.unwrap_err();
-                assert!(error.details().contains("has not run"), "{error}");
-                assert!(
-                    (expected..expected + ms(10)).contains(&started.elapsed()),
-                    "{:?}",
-                    started.elapsed()
-                );
-            }
+            let started = Instant::now();
+            let error = first_write(&lazy_fence(&f, f.builder())).await.unwrap_err();
+            assert!(error.details().contains("has not run"), "{error}");
+            assert!((SECOND * 59..ms(60_010)).contains(&started.elapsed()), "{:?}", started.elapsed());
         });
     }
 }

@@ -1,0 +1,20 @@
+-- Gives the replicas a write to acknowledge, and leaves the key as it was.
+--
+-- Rust  codec::request::touch, codec::request::touch_key
+-- KEYS  last, a string or a key that does not exist. A lock's name comes before it, because a proxy routes by that.
+-- Replies
+--   1
+-- First write
+--   PEXPIRE, which a full server accepts. It then accepts the rest of the script too.
+local key = KEYS[#KEYS]
+local value, remaining = redis.call('GET', key), redis.call('PTTL', key)
+local DAY = 86400000
+redis.call('PEXPIRE', key, remaining >= 0 and math.max(remaining, 1) or DAY)
+if not value then
+  redis.call('SET', key, '', 'PX', 1)
+  redis.call('DEL', key)
+elseif remaining < 0 then
+  -- Removes the expiry again. The ACL need not allow PERSIST.
+  redis.call('SET', key, value)
+end
+return 1
