@@ -239,7 +239,10 @@ async fn close_in_runtime(driver: &Arc<Driver>, within: Duration) {
         // `end_holds` has counted each hold's release as unfinished, even if it must wait for work or a guard. So this
         // also waits for those, while the holds are still renewed.
         context.cleanup.idle().await;
-        driver.stop().await;
+        // After a timeout, the tasks stay for as long as a guard can still release its lock.
+        if !driver.has_timed_out.load(Ordering::Relaxed) {
+            driver.stop().await;
+        }
     };
     if tokio::time::timeout(within, graceful).await.is_err()
         && !driver.has_timed_out.swap(true, Ordering::Relaxed)

@@ -42,8 +42,8 @@ use std::time::Duration;
 ///
 /// If the server hides its replicas, the client tests for them with a write and `WAIT` instead, on one more connection. Unless
 /// the Sentinels or the slot map list replicas, the first acquisition waits at most 100 ms for that test, and a slower replica
-/// counts only from the next test. After 30 s without a call, the client stops those tests, and its next acquisition waits for
-/// one again. A link that `INFO` shows without an acknowledged write, such as a replica that is loading its snapshot, gets a
+/// counts only from the next test. If the server answers `INFO`, the client stops those tests after 30 s without a call, and
+/// its next acquisition waits for one again. A link that `INFO` shows without an acknowledged write, such as a replica that is loading its snapshot, gets a
 /// first test of 150 ms.
 ///
 /// If the server refuses `WAIT`, the client does without it, warns once if it knows of replicas, and tries again every 5

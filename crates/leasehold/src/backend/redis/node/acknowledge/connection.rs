@@ -15,6 +15,7 @@ use crate::backend::redis::conn::connection::{info_field, to_bytes};
 use crate::backend::redis::conn::transport::Command;
 use crate::backend::redis::conn::{Connection, Endpoint, Link, Purpose};
 use crate::backend::redis::node::destination::Destination;
+use crate::backend::redis::node::process::Process;
 use crate::backend::redis::node::state::NodeState;
 use crate::lease::RunId;
 use crate::types::Ack;
@@ -26,6 +27,8 @@ pub(crate) struct AckConnection {
     connection: Connection,
     destination: Arc<Destination>,
     pub(super) run_id: Option<RunId>,
+    /// The process of the links when the connection opened.
+    process: Arc<Process>,
     is_kvrocks: bool,
     /// The latest pipeline has had all its replies, and none of them rules out another.
     pub(super) is_reusable: bool,
@@ -60,6 +63,7 @@ impl AckConnection {
             destination: state.destinations.add(&connection, handshake.run_id),
             connection,
             run_id: handshake.run_id,
+            process: state.process(),
             is_kvrocks: info_field(&handshake.info, "kvrocks_version:").is_some(),
             is_reusable: true,
         })
@@ -74,10 +78,12 @@ impl AckConnection {
 
     /// Returns `true` if the connection can take a pipeline, and leads to the same process as the links.
     pub(super) fn is_current(&self, state: &NodeState) -> bool {
+        // A proxy may report the run ID of another server on each connection.
+        let is_same_proxy = self.process.channel_id.is_none() && !self.process.replaced.is_cancelled();
         self.is_reusable
             && !self.connection.task.is_finished()
             && !self.destination.moved.is_cancelled()
-            && self.run_id == state.links.run_id()
+            && (self.run_id == state.links.run_id() || is_same_proxy)
     }
 
     /// Returns a write that must precede `WAIT`, if the server needs one.

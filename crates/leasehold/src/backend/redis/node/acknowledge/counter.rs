@@ -22,7 +22,7 @@ use crate::types::{Ack, AckPolicy};
 /// How long a call waits for a trial if no replica is known to exist, apart from the round trips.
 const SHORT_TRIAL: Duration = Duration::from_millis(80);
 
-/// The same if the server has a link that may never acknowledge. Dragonfly answers `WAIT` only every 100 ms.
+/// The same if the server has a replica that may not be ready. Dragonfly answers `WAIT` only every 100 ms.
 const LINK_TRIAL: Duration = Duration::from_millis(150);
 
 /// A client without a call for this long is idle.
@@ -66,8 +66,9 @@ impl<'a> Counter<'a> {
         if self.state.latest_call.take_is_new() {
             self.called_at = Instant::now();
         }
-        // Some services that hide their replicas bill each command.
-        self.is_resting = listing == Listing::Hidden && self.called_at.elapsed() >= IDLE_AFTER;
+        // Some services that omit the section bill each command. An ACL that denies `INFO` is no sign of that.
+        let may_bill = listing == Listing::Hidden && self.process.allows_info;
+        self.is_resting = may_bill && self.called_at.elapsed() >= IDLE_AFTER;
         if self.is_resting {
             self.connection = None;
             self.process.replicas.set_outdated(true);
@@ -95,8 +96,10 @@ impl<'a> Counter<'a> {
             }
             // Replicas that are known to exist get the usual time.
             _ if listed > 0 => Trial { found: 0, enough: listed, limit: None },
-            Listing::Unclear => Trial { found: 0, enough: u32::MAX, limit: Some(LINK_TRIAL) },
-            Listing::Hidden => Trial { found: 0, enough: u32::MAX, limit: Some(SHORT_TRIAL) },
+            Listing::Undescribed => Trial { found: 0, enough: u32::MAX, limit: Some(LINK_TRIAL) },
+            Listing::Unclear | Listing::Hidden => {
+                Trial { found: 0, enough: u32::MAX, limit: Some(SHORT_TRIAL) }
+            }
         };
         // A later trial finds the replicas that this one misses.
         if let Some(refusal) = self.run(touch, &mut trial).await {

@@ -5,10 +5,12 @@ use crate::backend::redis::conn::connection::info_field;
 /// What a server says about its replicas. It is only a hint, because a frozen replica stays online for a minute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Listing {
-    /// Of the `online` links, `proven` have acknowledged a write. The others may be loading their snapshot, may have had
-    /// nothing to acknowledge yet, or may never do so, like `redis-cli --replica`.
+    /// Of the `online` links, `proven` have acknowledged a write. The others may be loading their snapshot, or may have had
+    /// nothing to acknowledge yet.
     Shown { online: u32, proven: u32 },
-    /// The server has links to replicas, but does not describe them.
+    /// The server counts its replicas, but has no lines for them.
+    Undescribed,
+    /// The lines may be placeholders, or may describe another server.
     Unclear,
     /// The server refuses the command, or omits the section.
     Hidden,
@@ -17,19 +19,24 @@ pub(crate) enum Listing {
 impl Listing {
     /// A server that has not identified itself may be a proxy, which can send `INFO` and `WAIT` to different servers.
     pub(crate) fn parse(info: &str, is_identified: bool) -> Self {
-        let links: Vec<_> = info.lines().filter_map(link_fields).collect();
-        let Some(connected) = info_field(info, "connected_slaves:") else { return Self::Hidden };
-        if connected != "0" && (links.is_empty() || !is_identified) {
+        let mut links: Vec<_> = info.lines().filter_map(link_fields).collect();
+        match info_field(info, "connected_slaves:") {
+            None => return Self::Hidden,
+            Some("0") => return Self::Shown { online: 0, proven: 0 },
+            Some(_) if links.is_empty() => return Self::Undescribed,
+            Some(_) => {}
+        }
+        let has = |link: &str, field| link.split(',').any(|other| other == field);
+        // `redis-cli --replica` looks like this, and never acknowledges. So does the placeholder of some hosted services.
+        links.retain(|link| !(has(link, "port=0") && has(link, "offset=0")));
+        if links.is_empty() || !is_identified {
             return Self::Unclear;
         }
         let (mut online, mut proven) = (0, 0);
-        for fields in links {
-            let field = |name| fields.split(',').find_map(|field| field.strip_prefix(name));
-            // Kvrocks reports no state, and Dragonfly no offset.
-            if field("state=").is_none_or(|state| state == "online") {
-                online += 1;
-                proven += u32::from(field("offset=") != Some("0"));
-            }
+        // Kvrocks reports no state, and Dragonfly no offset.
+        for link in links.into_iter().filter(|link| has(link, "state=online") || !link.contains("state=")) {
+            online += 1;
+            proven += u32::from(!has(link, "offset=0"));
         }
         Self::Shown { online, proven }
     }

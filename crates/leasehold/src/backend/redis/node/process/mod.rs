@@ -31,7 +31,7 @@ pub(crate) struct Process {
     pub(super) eviction: Evictions,
     /// Cancelled when requests go to another process.
     pub(super) replaced: CancellationToken,
-    allows_info: bool,
+    pub(super) allows_info: bool,
     /// The error for an acquisition, while those are paused after a restart.
     pause: Observable<Option<BackendError>>,
 }

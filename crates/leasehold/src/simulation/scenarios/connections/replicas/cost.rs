@@ -63,7 +63,7 @@ fn the_client_warns_once_that_distant_replicas_limit_a_lock() {
             for _ in 0..50 {
                 time_acquisition(&lock).await;
             }
-            assert_eq!(logged("holds a second"), messages);
+            assert_eq!(logged("WARN  waiting for the slowest replica"), messages);
         });
     }
 }

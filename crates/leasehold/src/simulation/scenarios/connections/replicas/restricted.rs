@@ -48,7 +48,7 @@ fn hidden_replicas_are_counted_by_a_short_trial() {
                 // An acquisition that waits for a replica opens a connection, and needs about ten round trips.
                 let usual = if replicas == 0 { ms(4) } else { ms(20) };
                 let elapsed = time_acquisition(&lock).await;
-                let trial = if reply.is_empty() { MOMENT } else { ms(170) };
+                let trial = if reply == UNCLEAR_REPLIES[1] { ms(170) } else { MOMENT };
                 assert!(elapsed <= usual + trial, "{elapsed:?} with {reply:?}");
                 assert_eq!(count(&lock), replicas);
             });

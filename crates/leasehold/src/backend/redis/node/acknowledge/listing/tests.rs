@@ -3,6 +3,7 @@ use super::Listing;
 const ONLINE: &str = "ip=10.0.0.2,port=6379,state=online,offset=14,lag=0";
 const SYNCHRONIZING: &str = "ip=10.0.0.3,port=6379,state=wait_bgsave,offset=0,lag=0";
 const REDIS_CLI: &str = "ip=10.0.0.4,port=0,state=online,offset=0,lag=3";
+const LOADING: &str = "ip=10.0.0.3,port=6379,state=online,offset=0,lag=0";
 const UNIX_SOCKET: &str = "ip=10.0.0.4,port=0,state=online,offset=14,lag=0";
 const KVROCKS: &str = "ip=10.0.0.5,port=6666,offset=14,lag=0";
 
@@ -16,13 +17,14 @@ fn info(replicas: &[&str]) -> String {
 #[test]
 fn a_link_counts_by_its_state_and_its_offset() {
     assert_eq!(Listing::parse(&info(&[]), true), Listing::Shown { online: 0, proven: 0 });
-    let all = info(&[ONLINE, SYNCHRONIZING, REDIS_CLI, UNIX_SOCKET, KVROCKS]);
+    let all = info(&[ONLINE, SYNCHRONIZING, LOADING, REDIS_CLI, UNIX_SOCKET, KVROCKS]);
     assert_eq!(Listing::parse(&all, true), Listing::Shown { online: 4, proven: 3 });
 }
 
 #[test]
-fn links_that_are_not_described_or_are_behind_a_proxy_are_unclear() {
-    assert_eq!(Listing::parse("connected_slaves:2\r\n", true), Listing::Unclear);
+fn links_that_are_not_described_or_are_behind_a_proxy_need_a_trial() {
+    assert_eq!(Listing::parse("connected_slaves:2\r\n", true), Listing::Undescribed);
+    assert_eq!(Listing::parse(&info(&[REDIS_CLI]), true), Listing::Unclear);
     assert_eq!(Listing::parse(&info(&[ONLINE]), false), Listing::Unclear);
     assert_eq!(Listing::parse(&info(&[]), false), Listing::Shown { online: 0, proven: 0 });
     assert_eq!(Listing::parse("# Replication\r\n", true), Listing::Hidden);
