@@ -4,6 +4,7 @@ mod acknowledgement;
 mod counting;
 mod deployment;
 mod failover;
+mod fenced_writes;
 mod holds;
 mod lost_replica;
 mod refusals;
