@@ -7,6 +7,7 @@ mod crash;
 mod drivers;
 mod failover;
 mod failures;
+mod fenced_calls;
 mod fleets;
 mod held;
 mod loss;
@@ -55,7 +56,7 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 15] = [
+pub(crate) const BENCHMARKS: [Benchmark; 16] = [
     Benchmark::new("peers_delayed", 310, |results| Box::pin(peers::delayed(results))).installing(),
     Benchmark::new("peers_loopback", 280, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
@@ -68,6 +69,7 @@ pub(crate) const BENCHMARKS: [Benchmark; 15] = [
         .beside(&server_cost::PEERS),
     Benchmark::new("replica_pairs", 90, |results| Box::pin(replica_pairs::measure(results)))
         .beside(&replica_pairs::PEERS),
+    Benchmark::new("fenced_calls", 35, |results| Box::pin(fenced_calls::measure(results))),
     Benchmark::new("replica_overload", 170, |results| Box::pin(replica_overload::measure(results))),
     Benchmark::new("held", 60, |results| Box::pin(held::measure(results))),
     Benchmark::new("waiting", 130, |results| Box::pin(waiting::measure(results))),
