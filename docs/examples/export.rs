@@ -8,7 +8,8 @@ use std::error::Error;
 use std::time::Duration;
 
 use leasehold::Client;
-use leasehold_fencing::{FencedCommand, RedisFence};
+use leasehold::fred::types::Value;
+use leasehold_fencing::{FencedCommand, RedisClaim, RedisFence};
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
@@ -32,8 +33,8 @@ pub(crate) async fn connect(url: &str) -> Result<(Client, RedisFence)> {
 /// Call it on several instances, so that one takes over if the holder dies. It is safe to call again after an error.
 /// A request to stop affects only the current holder, so a waiting instance continues the export.
 ///
-/// A failover in the last second of the export can still lose pages, although the call succeeds. Another call restores
-/// them.
+/// If a replica is missing, a failover just after the export can still lose pages, although the call succeeds. Another call
+/// restores them.
 ///
 /// The next holder renders an interrupted page again. Any output of `render` outside the fence, such as a file or an
 /// upload, must therefore be safe to repeat, even by a former holder that wakes up late.
@@ -69,11 +70,12 @@ pub(crate) async fn export<F: Future<Output = Result<String>>>(
                 checkpoint = checkpoint.max(page);
                 // One command stores the page and its checkpoint, so a crash cannot separate them.
                 let save = FencedCommand::new("HSET").key(&hash).arg(format!("page:{page}")).arg(content);
-                claim.call(save.arg("checkpoint").arg(checkpoint.to_string())).await?;
+                call_idempotent(&claim, save.arg("checkpoint").arg(checkpoint.to_string())).await?;
             }
-            // A failover can lose a page without an error, and the next page then moves the checkpoint past it.
+            // A failover while a replica is missing can lose a page without an error. The next page then moves the
+            // checkpoint past it.
             let stored: HashSet<String> =
-                claim.call(FencedCommand::new("HKEYS").key(&hash)).await?.convert()?;
+                call_idempotent(&claim, FencedCommand::new("HKEYS").key(&hash)).await?.convert()?;
             missing = (1..=pages).filter(|page| !stored.contains(&format!("page:{page}"))).collect();
             if missing.is_empty() {
                 return Ok(());
@@ -81,4 +83,14 @@ pub(crate) async fn export<F: Future<Output = Result<String>>>(
         }
     });
     work.await?.into_result()
+}
+
+/// Runs a command that is safe to run twice, and repeats it after a temporary error. The loss of the lock ends the attempts.
+async fn call_idempotent(claim: &RedisClaim, command: FencedCommand) -> Result<Value> {
+    loop {
+        match claim.call(command.clone()).await {
+            Err(error) if error.is_temporary() => tokio::time::sleep(Duration::from_millis(100)).await,
+            result => return Ok(result?),
+        }
+    }
 }

@@ -3,10 +3,9 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use fred::types::config::Config;
 use futures_util::future::join_all;
 use leasehold::{Client, Token};
-use leasehold_fencing::{FencedCommand, RedisClaim, RedisFence};
+use leasehold_fencing::{FencedCommand, RedisClaim};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::{current_thread_runtime, ms, own_process, test_size};
 
@@ -53,30 +52,20 @@ async fn calls_that_end_during_an_outage_keep_no_memory() {
     // The test measures the heap of its process.
     own_process!();
     let server = Server::dedicated().await;
-    let url = server.admin_url();
-    let fences = [
-        Client::connect(&url).await.unwrap().redis_fence("job").unwrap(),
-        RedisFence::connect(Config::from_url(&url).unwrap(), "job").await.unwrap(),
-    ];
+    let fence = Client::connect(&server.admin_url()).await.unwrap().redis_fence("job").unwrap();
     let token = Token::new("job", 7, [1; 16]).unwrap();
-    for fence in &fences {
-        fence.clone().timeout(TIMEOUT).claim(&token, "mark").await.unwrap();
-    }
+    fence.clone().timeout(TIMEOUT).claim(&token, "mark").await.unwrap();
     server.kill().await;
-    for fence in fences {
-        let fence = fence.timeout(ms(100));
-        let write = async || fence.claim_and_call(&token, "mark", set(SIZE)).await.unwrap_err().to_string();
-        eventually("the error names the cause", TIMEOUT, async || {
-            write().await.contains("onnection refused")
-        })
+    let fence = fence.timeout(ms(100));
+    let write = async || fence.claim_and_call(&token, "mark", set(SIZE)).await.unwrap_err().to_string();
+    eventually("the error names the cause", TIMEOUT, async || write().await.contains("onnection refused"))
         .await;
-        let before = HEAP.allocated();
-        join_all((0..WRITES).map(async |index| {
-            tokio::time::sleep(ms(1) * index).await;
-            write().await;
-        }))
-        .await;
-        let growth = HEAP.allocated().saturating_sub(before);
-        assert!(growth < WRITES as usize * SIZE / 10, "{growth} bytes");
-    }
+    let before = HEAP.allocated();
+    join_all((0..WRITES).map(async |index| {
+        tokio::time::sleep(ms(1) * index).await;
+        write().await;
+    }))
+    .await;
+    let growth = HEAP.allocated().saturating_sub(before);
+    assert!(growth < WRITES as usize * SIZE / 10, "{growth} bytes");
 }

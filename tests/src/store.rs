@@ -6,7 +6,7 @@ use fred::clients::Client;
 use fred::interfaces::ClientLike as _;
 use fred::types::Builder;
 use fred::types::config::{Config, ReconnectPolicy};
-use leasehold_fencing::{FenceError, FencedCommand, RedisFence, Token};
+use leasehold_fencing::{FenceError, FencedCommand, Token};
 use leasehold_testkit::{Event, Recorder, Server};
 
 /// Much longer than any command to the store takes.
@@ -14,7 +14,10 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Lists that only the holder with the newest token can change. Cheap to clone.
 #[derive(Clone)]
-pub struct Store(Client);
+pub struct Store {
+    fenced: leasehold::Client,
+    unfenced: Client,
+}
 
 impl Store {
     /// Connects to `server` as its unrestricted user.
@@ -33,7 +36,8 @@ impl Store {
         builder.with_connection_config(|connection| connection.connection_timeout = TIMEOUT);
         let client = builder.build().expect("cannot create the store's client");
         client.init().await.expect("cannot connect to the store");
-        Self(client)
+        let fenced = leasehold::Client::builder(url).connect_timeout(TIMEOUT).command_timeout(TIMEOUT);
+        Self { fenced: fenced.connect().await.expect("cannot connect to the store"), unfenced: client }
     }
 
     /// Appends `id` to the lock's list by a read followed by a write. Returns whether the store confirmed it.
@@ -43,7 +47,8 @@ impl Store {
     pub async fn append(&self, token: &Token, id: &str, recorder: &Recorder, op: &str) -> bool {
         let mark = format!("mark:{}", token.resource());
         let list = list_key(token.resource());
-        let fence = RedisFence::new(self.0.clone(), token.resource()).timeout(TIMEOUT);
+        let Ok(fence) = self.fenced.redis_fence(token.resource()) else { return false };
+        let fence = fence.timeout(TIMEOUT);
         let read = FencedCommand::new("GET").key(&list);
         let Ok((claim, before)) = fence.claim_and_call(token, mark, read).await else { return false };
         recorder.record(op, Event::Claimed);
@@ -69,7 +74,7 @@ impl Store {
             let get =
                 fred::types::CustomCommand::new_static("GET", fred::types::ClusterHash::FirstKey, false);
             let list: Option<String> =
-                self.0.custom(get, vec![list_key(lock)]).await.expect("cannot read from the store");
+                self.unfenced.custom(get, vec![list_key(lock)]).await.expect("cannot read from the store");
             let writes = list.unwrap_or_default().split_whitespace().map(str::to_owned).collect();
             recorder.record("", Event::Stored { lock: lock.clone(), writes });
         }

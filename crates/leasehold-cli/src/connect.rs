@@ -174,11 +174,6 @@ impl RawConnection {
         }
         Err(fred::error::Error::new_canceled().into())
     }
-
-    /// Returns the underlying fred client.
-    pub(crate) fn client(&self) -> RedisClient {
-        self.client.clone()
-    }
 }
 
 impl Drop for RawConnection {

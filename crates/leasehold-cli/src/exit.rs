@@ -100,6 +100,10 @@ impl From<leasehold::Error> for Failure {
 impl From<IssueError> for Failure {
     fn from(error: IssueError) -> Self {
         let code = match error {
+            // The client's text names the server and the cause, such as a missing acknowledgement.
+            IssueError::Server(ref cause) if error.is_temporary() => {
+                return Self::new(UNAVAILABLE, with_command_advice(cause.details()));
+            }
             IssueError::Server(error) => return error.into(),
             IssueError::BadResource(_) | IssueError::AbsurdMark(_) => USAGE,
             IssueError::BrokenCounter(_) => FOREIGN,

@@ -2,15 +2,14 @@
 //!
 //! fred matches replies to commands by their order, but drops some, such as a list of three values that begins with
 //! `message`. Each later call on that connection then gets the reply of the next one. A script therefore repeats a random
-//! ID in its reply. An error reply need not come from the script, so `Session::confirm_reply_order` checks it instead.
+//! ID in its reply.
 
 use std::hash::{BuildHasher, RandomState};
 
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
 
-/// The codes with which a server refuses a script because of its own state or the user's rights.
-const GENERAL_REFUSALS: [&str; 6] = ["BUSY", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "NOAUTH", "NOPERM"];
+use crate::redis_error::with_outcome;
 
 /// Consists of hexadecimal digits, so that fred cannot take a reply that begins with it for a message.
 pub(crate) struct CallId(String);
@@ -31,37 +30,10 @@ impl CallId {
                 values.remove(0);
                 Ok(values)
             }
-            _ => Err(Error::new(
-                ErrorKind::Protocol,
-                "the fred client returned the reply of another call; the command may or may not have run; reconnect that \
-                 client, and use `connect` instead of `new` to get a connection that is not shared",
-            )),
+            _ => {
+                let message = "the fred client returned the reply of another call; if you manage that client, reconnect it";
+                Err(with_outcome(ErrorKind::Protocol, message, true))
+            }
         }
     }
-}
-
-/// Returns the error for a call whose error reply could not be checked, because the check failed with `cause`.
-///
-/// It keeps the kind and the first word of `cause`, by which callers decide whether to try again.
-pub(crate) fn unconfirmed(cause: &Error) -> Error {
-    let message = format!(
-        "{}; the command may or may not have run, because the fred client may have returned the reply of another call; if \
-         the server is healthy, reconnect that client, and use `connect` instead of `new` to get a connection that is not \
-         shared",
-        cause.details().trim_end_matches('.')
-    );
-    Error::new(cause.kind().clone(), message)
-}
-
-/// Like [`unconfirmed`], for a check that got an error reply.
-pub(crate) fn refused(reply: &Error) -> Error {
-    let code = reply.details().split(' ').next().unwrap_or_default();
-    if GENERAL_REFUSALS.contains(&code) {
-        return unconfirmed(reply);
-    }
-    // Callers must not act on the code of another call. NOSCRIPT would run the command twice.
-    unconfirmed(&Error::new(
-        ErrorKind::Protocol,
-        format!("the check of an error failed ({})", reply.details()),
-    ))
 }

@@ -189,6 +189,26 @@ impl<E> FenceError<E> {
     }
 }
 
+#[cfg(feature = "redis")]
+impl FenceError<fred::error::Error> {
+    /// Returns `true` if the server or its replicas were unavailable or too slow, so that the same call may succeed later
+    /// without intervention.
+    ///
+    /// Repeat the command only if it is idempotent, or if
+    /// [`may_have_changed_server`](Self::may_have_changed_server) returns `false`.
+    #[doc(alias("is_retryable", "is_transient"))]
+    #[must_use]
+    pub fn is_temporary(&self) -> bool {
+        matches!(self, Self::Store(error) if crate::redis_error::is_temporary(error))
+    }
+
+    /// Returns `false` only if the call has certainly neither run its command nor raised the mark.
+    #[must_use]
+    pub fn may_have_changed_server(&self) -> bool {
+        matches!(self, Self::Store(error) if crate::redis_error::may_have_run(error))
+    }
+}
+
 /// Logs where the error is created, so that a caller who ignores it cannot hide that the issuer has lost
 /// state.
 #[cfg(feature = "tracing")]

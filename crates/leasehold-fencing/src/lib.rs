@@ -9,7 +9,7 @@
 //! | PostgreSQL, using sqlx | `PgFence` for transactions, `PgRowFence` for rows | `postgres` |
 //! | MySQL and MariaDB, using sqlx | `MySqlFence`, `MySqlRowFence` | `mysql` |
 //! | SQLite, using sqlx | `SqliteFence`, `SqliteRowFence` | `sqlite` |
-//! | Redis and Valkey | `RedisFence`, using fred. For redis-rs, see [`lua::CLAIM`]. | `redis` |
+//! | Redis and Valkey | `RedisFence`, through a client of `leasehold`. For redis-rs, see [`lua::CLAIM`]. | `redis` |
 //! | S3 and other object stores | `ObjectFence`, using conditional puts | `object-store` |
 //! | An HTTP service | The service's own store. The tower layers `http::AttachLayer` and `http::FenceLayer` carry the token to it. | `http` |
 //! | The memory of one process | [`Gate`], [`Memory`] | |
@@ -57,7 +57,7 @@
 //! - To *claim* a resource is to record a token as its mark. A holder claims before it reads, so that the
 //!   previous holder cannot change the data after that read.
 //! - A fence's *scope* is the set of resources that it accepts. The scope `orders` covers `orders`,
-//!   `orders:42` and `orders/42`.
+//!   `orders:42` and `orders/42`, and the numbered permits of `orders`, such as `orders#2`.
 //!
 //! # Features
 //!
@@ -68,7 +68,6 @@
 //! | Feature | Provides |
 //! |---|---|
 //! | `issue` | `Issuer`: issues tokens without a lock, using fred |
-//! | `tls-aws-lc`, `tls-ring` | `rediss://` URLs for `redis` and `issue`, using rustls with that crypto provider. `tls` is the same as `tls-ring`. |
 //! | `serde` | Serializes a token as a string |
 //! | `tracing` | Logs an error when a token is a duplicate or a counter has to be raised |
 #![forbid(unsafe_code)]
@@ -79,8 +78,6 @@ mod call_id;
 #[cfg(any(feature = "redis", feature = "object-store"))]
 mod claim_id;
 mod conformance;
-#[cfg(any(feature = "redis", feature = "issue"))]
-mod connection;
 mod environment;
 mod error;
 #[cfg(any(feature = "redis", feature = "issue"))]
@@ -101,6 +98,9 @@ pub mod migration;
 mod object;
 #[cfg(feature = "redis")]
 mod redis;
+#[cfg(any(feature = "redis", feature = "issue"))]
+#[doc(hidden)]
+pub mod redis_error;
 mod repair;
 #[cfg(any(
     feature = "postgres",
@@ -113,8 +113,6 @@ mod repair;
 mod scope;
 #[cfg(any(feature = "redis", feature = "issue"))]
 mod script;
-#[cfg(any(feature = "redis", feature = "issue"))]
-mod send;
 #[cfg(feature = "serde")]
 mod serde;
 #[cfg(any(feature = "postgres", feature = "mysql", feature = "sqlite"))]
@@ -125,6 +123,8 @@ mod store;
 mod text;
 mod token;
 mod tokens;
+#[cfg(any(feature = "redis", feature = "issue"))]
+mod transport;
 mod verdict;
 
 // The crates whose types appear in signatures. `http` is missing because a module has its name.
@@ -149,9 +149,6 @@ pub use memory::{Memory, MemoryClaim};
 #[cfg(feature = "object-store")]
 pub use object::{FencedObject, ObjectFence, content_of};
 #[cfg(feature = "redis")]
-#[doc(hidden)]
-pub use redis::Transport;
-#[cfg(feature = "redis")]
 pub use redis::{FencedCommand, RedisClaim, RedisFence};
 pub use repair::{Reissue, RepairError, claim_or_repair};
 #[cfg(any(feature = "postgres", feature = "mysql", feature = "sqlite"))]
@@ -165,6 +162,9 @@ pub use sql::{SqliteFence, SqliteRowFence};
 pub use store::FencedStore;
 pub use token::Token;
 pub use tokens::Tokens;
+#[cfg(any(feature = "redis", feature = "issue"))]
+#[doc(hidden)]
+pub use transport::Transport;
 pub use verdict::{Mark, Verdict};
 
 /// Runs the README's examples as doctests.

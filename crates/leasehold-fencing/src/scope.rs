@@ -9,8 +9,8 @@ const SEPARATORS: [char; 2] = [':', '/'];
 
 /// A resource name and all names nested under it.
 ///
-/// `orders` covers `orders`, `orders:42` and `orders/42`. Without this check, a fence would accept the
-/// token of any unrelated lock.
+/// `orders` covers `orders`, `orders:42` and `orders/42`, and the numbered permit `orders#2`. Without this check, a fence
+/// would accept the token of any unrelated lock.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Scope(Arc<str>);
 
@@ -27,11 +27,19 @@ impl Scope {
 
     pub(crate) fn check<E>(&self, token: &Token) -> Result<(), FenceError<E>> {
         let suffix = token.resource().strip_prefix(&*self.0);
-        if suffix.is_some_and(|rest| rest.is_empty() || rest.starts_with(SEPARATORS)) {
+        if suffix
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with(SEPARATORS) || is_permit_number(rest))
+        {
             return Ok(());
         }
         Err(FenceError::WrongResource { ours: token.clone(), scope: Arc::clone(&self.0) })
     }
+}
+
+fn is_permit_number(suffix: &str) -> bool {
+    suffix
+        .strip_prefix('#')
+        .is_some_and(|number| !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
 #[cfg(test)]
@@ -42,10 +50,21 @@ mod tests {
     fn rejects_tokens_outside_the_scope() {
         let scope = Scope::new("orders");
         let check = |resource| scope.check::<()>(&Token::new(resource, 1, [1; 16]).unwrap()).is_ok();
-        for inside in ["orders", "orders:42", "orders/42", "orders:"] {
+        for inside in ["orders", "orders:42", "orders/42", "orders:", "orders#0", "orders#12"] {
             assert!(check(inside), "{inside}");
         }
-        for outside in ["order", "orders2", "orders-42", "Orders", "app:orders", "invoices:42"] {
+        for outside in [
+            "order",
+            "orders2",
+            "orders-42",
+            "Orders",
+            "app:orders",
+            "invoices:42",
+            "orders#",
+            "orders#a",
+            "orders#2:1",
+            "orders2#1",
+        ] {
             assert!(!check(outside), "{outside}");
         }
     }

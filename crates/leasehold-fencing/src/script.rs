@@ -5,9 +5,11 @@ use std::time::Duration;
 use fred::bytes::Bytes;
 use fred::error::Error;
 use fred::types::Value;
+use tokio::time::Instant;
 
 use crate::call_id::CallId;
 use crate::lua;
+use crate::transport::Transport;
 
 /// The longest expiry that a script sets, which is about a century. The server rejects one near [`Duration::MAX`].
 pub(crate) const MAX_EXPIRY: Duration = Duration::from_secs(100 * 366 * 24 * 3600);
@@ -33,25 +35,34 @@ fn assemble(source: &str) -> String {
 pub(crate) struct Script {
     text: String,
     sha: String,
+    has_effect: fn(&Value) -> bool,
 }
 
 impl Script {
-    pub(crate) fn new(source: &str) -> Self {
+    /// `has_effect` tells whether the replicas must acknowledge a reply, which still has its call ID.
+    pub(crate) fn new(source: &str, has_effect: fn(&Value) -> bool) -> Self {
         let text = assemble(source);
         let sha = sha1_smol::Sha1::from(&text).digest().to_string();
-        Self { text, sha }
+        Self { text, sha, has_effect }
     }
 
-    /// Runs the script, and sends its text if the server has not cached it. `send` gets a command and its arguments.
+    /// Runs the script on the server of the first key, and sends its text if that server has not cached it.
     ///
     /// The script gets a [`CallId`] before `arguments`, and must reply with an error or a list that begins with that ID.
     /// Returns the rest of the list.
-    pub(crate) async fn call<F: Future<Output = Result<Value, Error>>>(
+    pub(crate) async fn call(
         &self,
+        transport: &dyn Transport,
+        timeout: Option<Duration>,
         keys: &[&[u8]],
         arguments: &[&[u8]],
-        send: impl Fn(&'static str, Vec<Bytes>) -> F,
     ) -> Result<Vec<Value>, Error> {
+        let started = Instant::now();
+        let key = keys.first().copied().unwrap_or_default();
+        let send = |command, arguments| {
+            let remaining = timeout.map(|timeout| timeout.saturating_sub(started.elapsed()));
+            transport.send(command, key, arguments, remaining, self.has_effect)
+        };
         let id = CallId::new();
         let with_script = |script: &str| {
             let key_count = keys.len().to_string();

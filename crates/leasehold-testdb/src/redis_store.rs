@@ -5,8 +5,9 @@ use fred::error::Error;
 use fred::interfaces::ClientLike;
 use fred::types::{ClusterHash, CustomCommand, Value};
 use leasehold_fencing::{FenceError, FencedCommand, FencedStore, RedisClaim, RedisFence, Token};
+use leasehold_testkit::Server;
 
-use crate::redis::TIMEOUT;
+use crate::redis::{client, fence};
 use crate::test_store::TestStore;
 
 pub struct RedisStore {
@@ -15,8 +16,8 @@ pub struct RedisStore {
 }
 
 impl RedisStore {
-    pub fn new(client: Client, scope: &str) -> Self {
-        Self { fence: RedisFence::new(client.clone(), scope).timeout(TIMEOUT), client }
+    pub async fn new(server: &Server, scope: &str) -> Self {
+        Self { client: client(server).await, fence: fence(server, scope).await }
     }
 
     async fn call_unfenced(&self, command: &'static str, arguments: Vec<Value>) -> Value {

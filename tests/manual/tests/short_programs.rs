@@ -25,13 +25,10 @@ async fn the_first_programs_write_the_report_unless_its_lock_is_busy() {
 #[tokio::test]
 async fn the_fencing_readme_keeps_the_write_of_the_later_token() {
     let mut setup = Setup::new().await;
-    for builder in [server_without_prefix(), server_without_prefix().tls()] {
-        let server = builder.start().await;
-        setup.trust(&server);
-        setup.set("REDIS_URL", server.url());
-        setup.run(Program::FencingReadme).await.unwrap();
-        assert_eq!(server.admin().await.call(&["GET", "state:{42}"]).await.text(), "shipped");
-    }
+    let server = server_without_prefix().start().await;
+    setup.set("REDIS_URL", server.url());
+    setup.run(Program::FencingReadme).await.unwrap();
+    assert_eq!(server.admin().await.call(&["GET", "state:{42}"]).await.text(), "shipped");
 }
 
 #[tokio::test]

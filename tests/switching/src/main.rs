@@ -22,7 +22,6 @@ async fn main() -> Result {
     match check.as_str() {
         "no-provider" => setup::no_provider_is_needed_or_installed(url).await,
         "installed-provider" => setup::installed_provider_is_used(url).await,
-        "issuer" => setup::issuer_needs_and_installs_no_provider(url).await,
         "announced-address" => setup::error_names_the_sentinel_settings(url).await,
         "metrics" => setup::metrics_reach_the_recorder(url).await,
         "role" => setup::role_is_advised_and_optional(url).await,

@@ -19,12 +19,6 @@ pub async fn no_provider_is_needed_or_installed(url: &str) -> Result {
     Ok(())
 }
 
-pub async fn issuer_needs_and_installs_no_provider(url: &str) -> Result {
-    leasehold_fencing::Issuer::connect_url(url).await?.issue("orders", [1; 16]).await?;
-    assert!(CryptoProvider::get_default().is_none());
-    Ok(())
-}
-
 #[derive(Debug)]
 struct CountedRandom(AtomicU64);
 

@@ -1,8 +1,5 @@
 //! A TLS cluster in which each node has its own certificate.
 
-use fred::rustls::{ClientConfig, RootCertStore};
-use fred::types::config::{Config, TlsConnector};
-use leasehold_fencing::Issuer;
 use leasehold_testkit::{Cluster, Server};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
@@ -41,15 +38,4 @@ async fn certificate_may_list_the_announced_address_or_the_name_of_the_seed() {
     let builder = builder(&seed.url_through(&format!("localhost:{}", seed.port())), cluster.prefix());
     let client = builder.authorities(issuer.pem().as_bytes()).connect().await.unwrap();
     assert_every_shard_works(&cluster, &client).await;
-
-    // A fence with its own connection checks only the announced address, so its error names the remedies.
-    let mut roots = RootCertStore::empty();
-    roots.add(issuer.der().clone()).unwrap();
-    #[allow(deprecated, reason = "the workspace enables one provider, which this selects")]
-    let tls = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
-    let url = seed.url_through(&format!("localhost:{}", seed.port()));
-    let mut config = Config::from_url(&url.replacen("rediss", "redis-cluster", 1)).unwrap();
-    config.tls = Some(TlsConnector::from(tls).into());
-    let error = Issuer::connect(config).await.unwrap_err().to_string();
-    assert!(error.contains("redis_fence") && error.contains("TlsHostMapping"), "{error}");
 }

@@ -1,15 +1,15 @@
 //! Tests the warning about a fenced command that can destroy its own mark.
 
 use leasehold::Token;
-use leasehold_fencing::{FencedCommand, RedisFence};
-use leasehold_testdb::redis::client;
+use leasehold_fencing::FencedCommand;
+use leasehold_testdb::redis::fence;
 use leasehold_testkit::Server;
 use leasehold_tests::log::Log;
 
 #[tokio::test]
 async fn command_on_the_key_of_its_mark_is_logged_once() {
     let server = Server::dedicated().await;
-    let fence = RedisFence::new(client(&server).await, "stock");
+    let fence = fence(&server, "stock").await;
     let token = Token::new("stock", 7, [1; 16]).unwrap();
     let log = Log::capture();
     let delete = || FencedCommand::new("DEL").key("stock");

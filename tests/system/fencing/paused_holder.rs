@@ -13,7 +13,6 @@ use leasehold::{Client, Guard, Token};
 use leasehold_testdb::databases;
 use leasehold_testdb::http_store::HttpStore;
 use leasehold_testdb::object_store::FencedObjectStore;
-use leasehold_testdb::redis::client as fred_client;
 use leasehold_testdb::redis_store::RedisStore;
 use leasehold_testdb::sql_store::{MySqlStore, PgStore, SqliteStore};
 use leasehold_testdb::test_store::TestStore;
@@ -286,8 +285,7 @@ async fn paused_holder_loses_no_write_in_sqlite() {
 #[tokio::test]
 async fn paused_holder_loses_no_write_in_redis() {
     let locks = Locks::new().await;
-    let client = fred_client(&locks.server).await;
-    locks.check(&RedisStore::new(client, &locks.scope())).await;
+    locks.check(&RedisStore::new(&locks.server, &locks.scope()).await).await;
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! A fence returns what the server sent, through a lock client and through a connection of its own.
+//! A fence returns what the server sent.
 
 use std::time::Duration;
 
@@ -10,11 +10,10 @@ use leasehold_tests::COMMAND_TIMEOUT;
 
 use super::{EVERYTHING, JAVA_KEY};
 
-async fn server_and_fences() -> (Server, [RedisFence; 2]) {
+async fn server_and_fence() -> (Server, RedisFence) {
     let server = Server::builder().dedicated().acl(EVERYTHING).start().await;
-    let of_client = Client::connect(&server.url()).await.unwrap().redis_fence("job").unwrap();
-    let connected = RedisFence::connect_url(&server.url(), "job").await.unwrap();
-    (server, [of_client, connected].map(|fence| fence.timeout(COMMAND_TIMEOUT)))
+    let fence = Client::connect(&server.url()).await.unwrap().redis_fence("job").unwrap();
+    (server, fence.timeout(COMMAND_TIMEOUT))
 }
 
 fn token(sequence: u64) -> Token {
@@ -31,33 +30,31 @@ fn to_reply(value: Value) -> Reply {
 
 #[tokio::test]
 async fn an_error_that_quotes_a_binary_key_keeps_its_code_and_shifts_no_reply() {
-    let (server, fences) = server_and_fences().await;
+    let (server, fence) = server_and_fence().await;
     server.admin().await.call(&["SET", "stock", "7"]).await;
     let failing = || FencedCommand::new("XPENDING").key(JAVA_KEY);
-    for (index, fence) in fences.into_iter().enumerate() {
-        let fence = fence.keep_marks(Duration::from_secs(600));
-        let mark = format!("mark:{index}");
-        let reader = fence.claim(&token(1), format!("reader:{index}")).await.unwrap();
-        // The script has a path for a new claim, one for an existing claim, and one for a command that names the mark.
-        for group in ["new claim", "existing claim", &mark] {
-            let token = token(1);
-            let (failed, read) = tokio::join!(
-                fence.claim_and_call(&token, &mark, failing().arg(group)),
-                reader.call(FencedCommand::new("GET").key("stock")),
-            );
-            let Err(FenceError::Store(error)) = failed else { panic!("{group}: {failed:?}") };
-            // Redis 6 puts its own text before the error of a script.
-            let code = if server.version_number() < (7, 0) { "ERR" } else { "NOGROUP" };
-            assert!(error.details().starts_with(code), "{group}: {error}");
-            assert!(error.details().contains("NOGROUP No such key '??"), "{group}: {error}");
-            assert_eq!(read.unwrap().as_u64(), Some(7));
-        }
+    let fence = fence.keep_marks(Duration::from_secs(600));
+    let mark = "mark";
+    let reader = fence.claim(&token(1), "reader").await.unwrap();
+    // The script has a path for a new claim, one for an existing claim, and one for a command that names the mark.
+    for group in ["new claim", "existing claim", mark] {
+        let token = token(1);
+        let (failed, read) = tokio::join!(
+            fence.claim_and_call(&token, mark, failing().arg(group)),
+            reader.call(FencedCommand::new("GET").key("stock")),
+        );
+        let Err(FenceError::Store(error)) = failed else { panic!("{group}: {failed:?}") };
+        // Redis 6 puts its own text before the error of a script.
+        let code = if server.version_number() < (7, 0) { "ERR" } else { "NOGROUP" };
+        assert!(error.details().starts_with(code), "{group}: {error}");
+        assert!(error.details().contains("NOGROUP No such key '??"), "{group}: {error}");
+        assert_eq!(read.unwrap().as_u64(), Some(7));
     }
 }
 
 #[tokio::test]
 async fn a_list_that_looks_like_a_message_equals_the_reply_on_a_plain_socket() {
-    let (server, fences) = server_and_fences().await;
+    let (server, fence) = server_and_fence().await;
     let mut admin = server.admin().await;
     let lists: [&[&str]; 7] = [
         &["message", "ann", "new"],
@@ -82,11 +79,9 @@ async fn a_list_that_looks_like_a_message_equals_the_reply_on_a_plain_socket() {
     // Each place is a nested list of three values: its name, its distance and its coordinates.
     admin.call(&["GEOADD", "places", "1", "1", "message", "2", "2", "smessage"]).await;
     reads.push(vec!["GEORADIUS_RO", "places", "1", "1", "500", "km", "WITHDIST", "WITHCOORD", "ASC"]);
-    for fence in fences {
-        let claim = fence.claim(&token(1), "mark").await.unwrap();
-        for read in &reads {
-            let command = read[2..].iter().fold(FencedCommand::new(read[0]).key(read[1]), FencedCommand::arg);
-            assert_eq!(to_reply(claim.call(command).await.unwrap()), admin.call(read).await, "{read:?}");
-        }
+    let claim = fence.claim(&token(1), "mark").await.unwrap();
+    for read in &reads {
+        let command = read[2..].iter().fold(FencedCommand::new(read[0]).key(read[1]), FencedCommand::arg);
+        assert_eq!(to_reply(claim.call(command).await.unwrap()), admin.call(read).await, "{read:?}");
     }
 }

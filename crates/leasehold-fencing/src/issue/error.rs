@@ -1,6 +1,7 @@
 //! The error returned by the issuer.
 
 use crate::malformed::MalformedToken;
+use crate::redis_error;
 
 /// The error returned by [`Issuer`](crate::Issuer).
 ///
@@ -12,7 +13,7 @@ use crate::malformed::MalformedToken;
 /// # -> Result<(), Box<dyn std::error::Error>> {
 /// match issuer.issue("reports", uuid::Uuid::new_v4().into_bytes()).await {
 ///     Ok(token) => println!("issued {token}"),
-///     Err(IssueError::Server(error)) => eprintln!("try again: {error}"),
+///     Err(error) if error.is_temporary() => eprintln!("try again: {error}"),
 ///     Err(error) => return Err(error.into()),
 /// }
 /// # Ok(()) }
@@ -40,6 +41,24 @@ pub enum IssueError {
 }
 
 impl IssueError {
+    /// Returns `true` if the server or its replicas were unavailable or too slow, so that the same call may succeed later
+    /// without intervention.
+    #[doc(alias("is_retryable", "is_transient"))]
+    #[must_use]
+    pub fn is_temporary(&self) -> bool {
+        matches!(self, Self::Server(error) if redis_error::is_temporary(error))
+    }
+
+    /// Returns `false` only if the call has certainly not changed the counter.
+    #[must_use]
+    pub fn may_have_changed_server(&self) -> bool {
+        match self {
+            Self::BadResource(_) | Self::BrokenCounter(_) | Self::AbsurdMark(_) => false,
+            Self::Malformed(_) => true,
+            Self::Server(error) => redis_error::may_have_run(error),
+        }
+    }
+
     pub(super) fn from_server(error: fred::error::Error) -> Self {
         match error.details().trim_start_matches('-').strip_prefix("COUNTER ") {
             Some(reason) => Self::BrokenCounter(reason.to_owned()),

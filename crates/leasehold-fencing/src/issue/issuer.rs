@@ -7,20 +7,20 @@ use std::time::Duration;
 use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
-use fred::types::config::Config;
 
 use super::error::IssueError;
+use super::fred_transport::FredTransport;
 use super::key::counter_key;
-use crate::connection::{Connection, parse_url};
 use crate::repair::Reissue;
 use crate::script::{MAX_EXPIRY, Script};
-use crate::send::{Repeat, Sender};
 use crate::token::Token;
+use crate::transport::Transport;
 use crate::verdict::Mark;
 
-static CURRENT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("scripts/current.lua")));
-static ISSUE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("scripts/issue.lua")));
-static RAISE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("scripts/raise.lua")));
+static CURRENT: LazyLock<Script> =
+    LazyLock::new(|| Script::new(include_str!("scripts/current.lua"), |_| false));
+static ISSUE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("scripts/issue.lua"), |_| true));
+static RAISE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("scripts/raise.lua"), |_| true));
 
 /// Matches the lock client's default, because both use the same counter.
 const KEEP_COUNTERS: Duration = Duration::from_secs(60);
@@ -30,6 +30,9 @@ const KEEP_COUNTERS: Duration = Duration::from_secs(60);
 /// Use it when something else provides mutual exclusion, such as an external leader election or a batch
 /// job that is started only once. It uses the same counter and Lua code as a lock with the resource's
 /// name.
+///
+/// Get an issuer from `leasehold::Client::issuer`, which follows failovers and waits for replicas as the locks do. A program
+/// without that crate passes its fred client to [`new`](Self::new).
 ///
 /// # Numbering
 ///
@@ -46,10 +49,9 @@ const KEEP_COUNTERS: Duration = Duration::from_secs(60);
 /// # use leasehold_fencing::*;
 /// # async fn run()
 /// # -> Result<(), Box<dyn std::error::Error>> {
-/// use leasehold_fencing::Issuer;
 /// use uuid::Uuid;
 ///
-/// let issuer = Issuer::connect_url("redis://127.0.0.1").await?;
+/// let issuer = leasehold::Client::connect("redis://127.0.0.1").await?.issuer();
 /// let first = issuer.issue("reports", Uuid::new_v4().into_bytes()).await?;
 /// let second = issuer.issue("reports", Uuid::new_v4().into_bytes()).await?;
 /// assert!(second > first);
@@ -58,55 +60,36 @@ const KEEP_COUNTERS: Duration = Duration::from_secs(60);
 #[doc(alias("TokenGenerator", "sequencer"))]
 #[derive(Clone)]
 pub struct Issuer {
-    connection: Connection,
-    timeout: Duration,
+    transport: Arc<dyn Transport>,
+    /// `None` selects the default of the transport.
+    timeout: Option<Duration>,
     /// How long counters are kept, or `None` for plain numbering.
     keep: Option<Duration>,
     redisson: bool,
 }
 
 impl Issuer {
-    /// Connects to the primary or the cluster at `url`, and creates an issuer.
-    ///
-    #[doc = include_str!("../connection/connect_url.md")]
-    pub async fn connect_url(url: &str) -> Result<Self, Error> {
-        Self::connect(parse_url(url)?).await
-    }
-
-    /// Connects to a primary or a cluster, and creates an issuer.
-    ///
-    #[doc = include_str!("../connection/connect.md")]
-    ///
-    /// The holds of a `leasehold::Client` have tokens of their own, and `Client::redis_fence` returns a fence for them.
-    /// Both follow failovers and renewed logins as the locks do.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the first attempt to connect fails or times out, or if it is called outside a tokio runtime.
-    ///
-    /// # Cancel safety
-    ///
-    /// Dropping the future closes the connection.
-    pub async fn connect(config: Config) -> Result<Self, Error> {
-        Connection::open(config).await.map(Self::with_connection)
-    }
-
     /// Creates an issuer with a client that you manage.
     ///
-    /// Prefer [`connect`](Self::connect). The issuer never reconnects your client, and by default neither does fred.
+    /// The issuer does not wait for replicas, so a failover can undo its calls. It never reconnects your client, and by
+    /// default neither does fred.
     ///
     /// The client must be connected to a primary or to a cluster. For a cluster, configure it with
     /// `max_redirections = 0`, or a slot migration can stop it permanently.
     ///
     /// fred drops some replies to the application's own commands, such as a list of three values that begins with `message`.
-    /// Calls then time out or fail with [`ErrorKind::Protocol`], until you reconnect the client with `force_reconnection`.
+    /// Calls then time out, or fail with [`ErrorKind::Protocol`] or with the error of another call, until you reconnect the
+    /// client with `force_reconnection`.
     #[must_use]
     pub fn new(client: Client) -> Self {
-        Self::with_connection(Connection::borrowed(client))
+        Self::with_transport(Arc::new(FredTransport(client)))
     }
 
-    fn with_connection(connection: Connection) -> Self {
-        Self { connection, timeout: Duration::from_secs(1), keep: Some(KEEP_COUNTERS), redisson: false }
+    /// Creates the issuer of `leasehold::Client::issuer`. This is not a part of the stable API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_transport(transport: Arc<dyn Transport>) -> Self {
+        Self { transport, timeout: None, keep: Some(KEEP_COUNTERS), redisson: false }
     }
 
     /// Selects plain numbering: 1, 2, 3, ... with a counter that never expires.
@@ -120,7 +103,7 @@ impl Issuer {
     /// # use leasehold_fencing::*;
     /// # async fn run()
     /// # -> Result<(), Box<dyn std::error::Error>> {
-    /// let issuer = Issuer::connect_url("redis://127.0.0.1").await?.plain();
+    /// let issuer = leasehold::Client::connect("redis://127.0.0.1").await?.issuer().plain();
     /// let token = issuer.issue("new-resource", uuid::Uuid::new_v4().into_bytes()).await?;
     /// assert_eq!(token.sequence(), 1);
     /// # Ok(()) }
@@ -169,10 +152,13 @@ impl Issuer {
         self
     }
 
-    /// Sets the timeout for each command. The default is 1 second.
+    /// Sets a timeout that covers the whole of each call, including any wait for a primary and for the replicas.
+    ///
+    /// By default, the issuer of [`new`](Self::new) waits 1 second for each reply. That of `leasehold::Client::issuer` has
+    /// the timeouts of `Client::redis_fence`.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.timeout = timeout;
+        self.timeout = Some(timeout);
         self
     }
 
@@ -282,11 +268,8 @@ impl Issuer {
     }
 
     async fn run(&self, script: &Script, key: &str, arguments: &[&[u8]]) -> Result<Value, Error> {
-        let key = key.as_bytes();
-        // Issuing twice only leaves a gap in the sequence.
-        let sender = Sender { connection: &self.connection, timeout: self.timeout, repeat: Repeat::Harmless };
-        let send = |command, arguments| sender.send(command, key, arguments);
-        Ok(script.call(&[key], arguments, send).await?.pop().unwrap_or(Value::Null))
+        let mut reply = script.call(&*self.transport, self.timeout, &[key.as_bytes()], arguments).await?;
+        Ok(reply.pop().unwrap_or(Value::Null))
     }
 
     fn key(&self, resource: &str) -> Result<String, IssueError> {

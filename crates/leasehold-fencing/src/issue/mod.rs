@@ -1,6 +1,7 @@
 //! Issues tokens without a lock.
 
 mod error;
+mod fred_transport;
 mod issuer;
 mod key;
 

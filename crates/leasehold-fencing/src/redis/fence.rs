@@ -4,28 +4,20 @@ use std::fmt;
 use std::sync::{Arc, LazyLock, Once};
 use std::time::Duration;
 
-use fred::bytes::Bytes;
-use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
-use fred::types::config::Config;
-use tokio::time::Instant;
 
 use super::command::FencedCommand;
-use super::transport::Transport;
 use crate::claim_id::random_id;
-use crate::connection::{Connection, parse_url};
 use crate::error::FenceError;
 use crate::scope::Scope;
 use crate::script::{MAX_EXPIRY, Script};
-use crate::send::{Repeat, Sender, explain};
 use crate::text::{EncodedHolder, EncodedResource, parse_holder};
 use crate::token::Token;
+use crate::transport::Transport;
 use crate::verdict::Mark;
 
-static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fenced.lua")));
-
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(1);
+static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fenced.lua"), is_accepted));
 
 /// Lua rounds integers above this one, and the next of them rounds to it.
 const FIRST_INEXACT: u64 = 1 << 53;
@@ -36,8 +28,7 @@ const FIRST_INEXACT: u64 = 1 << 53;
 /// counter, the mark and the data share a hash tag, a failure loses them together. A mark on another
 /// server survives the loss of the lock's counter.
 ///
-/// Get a fence from `leasehold::Client::redis_fence`. A program without a lock client uses
-/// [`connect_url`](Self::connect_url).
+/// Get a fence from `leasehold::Client::redis_fence`. To use another Redis client, see [`lua::CLAIM`](crate::lua::CLAIM).
 ///
 /// # Examples
 ///
@@ -45,9 +36,9 @@ const FIRST_INEXACT: u64 = 1 << 53;
 /// # use leasehold_fencing::*;
 /// # async fn run(token: Token)
 /// # -> Result<(), Box<dyn std::error::Error>> {
-/// use leasehold_fencing::{FencedCommand, RedisFence};
+/// use leasehold_fencing::FencedCommand;
 ///
-/// let fence = RedisFence::connect_url("redis://127.0.0.1", "orders").await?;
+/// let fence = leasehold::Client::connect("redis://127.0.0.1").await?.redis_fence("orders")?;
 /// // Claims and reads in one round trip. Fails if the token is stale.
 /// let get = FencedCommand::new("GET").key("stock:{42}");
 /// let (claim, quantity) = fence.claim_and_call(&token, "mark:{42}", get).await?;
@@ -59,8 +50,12 @@ const FIRST_INEXACT: u64 = 1 << 53;
 /// # Stale holders
 ///
 /// Scripts run one at a time, so a stale holder never blocks a newer one, and its next call is rejected.
-/// If a call exceeds the [`timeout`](Self::timeout) or its reply is lost, the command may or may not have
-/// run. The fence never runs it twice.
+///
+/// # Failed calls
+///
+/// If a call exceeds the [`timeout`](Self::timeout), its reply is lost or the replicas do not acknowledge it, the command may
+/// or may not have run. The fence never runs it twice. To decide whether to repeat it, ask the error's
+/// [`is_temporary`](FenceError::is_temporary) and [`may_have_changed_server`](FenceError::may_have_changed_server).
 ///
 /// # The order of writes
 ///
@@ -85,82 +80,31 @@ const FIRST_INEXACT: u64 = 1 << 53;
 ///
 /// # Failovers and clusters
 ///
-/// - A failover can lose the latest marks and data together, because the fence does not wait for replicas. The next call
-///   succeeds if its claim has survived, so it does not reveal such a loss.
+/// - A call succeeds only once the replicas have its effect, so it survives a failover under the same conditions as a lock.
+///   `leasehold::Ack` describes them. Outside those conditions, a failover can lose the latest marks and data together. The
+///   next call succeeds if its claim has survived, so it does not reveal such a loss.
 /// - In a cluster, the mark and the command's keys need the same hash tag. Otherwise the call fails with `CROSSSLOT` and
 ///   nothing runs.
-/// - A command is sent again only if the cluster has certainly redirected it.
+/// - A command is sent again only if it has certainly not run, as after a redirection.
 #[doc(alias = "ValkeyFence")]
 #[derive(Clone)]
 pub struct RedisFence {
-    route: Route,
+    transport: Arc<dyn Transport>,
     scope: Scope,
-    /// `None` selects the default of the route.
+    /// `None` selects the default of the transport.
     timeout: Option<Duration>,
     keep: Option<Duration>,
     /// Limits the warning about a command on its own mark to one for the fence and its clones.
     own_mark_warning: Arc<Once>,
 }
 
-/// How a fence reaches its servers.
-#[derive(Clone)]
-enum Route {
-    Fred(Connection),
-    LockClient(Arc<dyn Transport>),
-}
-
 impl RedisFence {
-    /// Connects to the primary or the cluster at `url`, and creates a fence for tokens in [`scope`](crate#terms).
-    ///
-    #[doc = include_str!("../connection/connect_url.md")]
-    pub async fn connect_url(url: &str, scope: impl Into<Arc<str>>) -> Result<Self, Error> {
-        Self::connect(parse_url(url)?, scope).await
-    }
-
-    /// Connects to a primary or a cluster, and creates a fence for tokens in [`scope`](crate#terms).
-    ///
-    /// This is for programs without a lock client. Otherwise, use `leasehold::Client::redis_fence`, which follows
-    /// failovers and renewed logins as the locks do.
-    ///
-    #[doc = include_str!("../connection/connect.md")]
-    ///
-    /// # Errors
-    ///
-    /// Fails if the first attempt to connect fails or times out, or if it is called outside a tokio runtime.
-    ///
-    /// # Cancel safety
-    ///
-    /// Dropping the future closes the connection.
-    pub async fn connect(config: Config, scope: impl Into<Arc<str>>) -> Result<Self, Error> {
-        Ok(Self::with_route(Route::Fred(Connection::open(config).await?), scope))
-    }
-
-    /// Creates a fence for tokens in [`scope`](crate#terms), with a client that you manage.
-    ///
-    /// Prefer [`connect`](Self::connect). The fence never reconnects your client, and by default neither does fred.
-    ///
-    /// The client must be connected to a primary, because a replica's marks can be out of date. In a cluster, it needs
-    /// `max_redirections = 0`. Otherwise, a slot migration can mix up its replies and stop it permanently.
-    ///
-    /// fred drops some replies to the application's own commands, such as a list of three values that begins with `message`,
-    /// and then gives each call the reply of the next one. The fence detects that: its calls time out or fail with
-    /// [`ErrorKind::Protocol`], and their commands may have run. Reconnect the client with `force_reconnection`, and repeat
-    /// only idempotent commands. To check an error reply, the fence needs one more round trip.
-    #[must_use]
-    pub fn new(client: Client, scope: impl Into<Arc<str>>) -> Self {
-        Self::with_route(Route::Fred(Connection::borrowed(client)), scope)
-    }
-
     /// Creates the fence of `leasehold::Client::redis_fence`. This is not a part of the stable API.
     #[doc(hidden)]
     #[must_use]
     pub fn with_transport(transport: Arc<dyn Transport>, scope: impl Into<Arc<str>>) -> Self {
-        Self::with_route(Route::LockClient(transport), scope)
-    }
-
-    fn with_route(route: Route, scope: impl Into<Arc<str>>) -> Self {
         Self {
-            route,
+            transport,
             scope: Scope::new(scope),
             timeout: None,
             keep: None,
@@ -168,10 +112,10 @@ impl RedisFence {
         }
     }
 
-    /// Sets the timeout for each call. The default is 1 second.
+    /// Sets a timeout that covers the whole of each call: the wait for a primary, the command, and the wait for the replicas.
     ///
-    /// For the fence of `leasehold::Client::redis_fence`, the default grows with the round trip, and excludes the time to
-    /// open a connection. A timeout that you set is used unchanged, and covers the whole call.
+    /// By default, each of these has its own limit, which `leasehold::Client::redis_fence` describes. Calls pause for about
+    /// 2 s when a replica is lost, so a shorter timeout makes them fail.
     ///
     /// The timeout keeps running while the caller's runtime is blocked, so do long computations in `spawn_blocking`.
     #[must_use]
@@ -194,11 +138,11 @@ impl RedisFence {
     ///
     /// ```no_run
     /// # use leasehold_fencing::*;
-    /// # async fn run(config: fred::types::config::Config)
+    /// # async fn run(client: leasehold::Client)
     /// # -> Result<(), Box<dyn std::error::Error>> {
     /// use std::time::Duration;
     ///
-    /// let fence = RedisFence::connect(config, "orders").await?.keep_marks(Duration::from_secs(7 * 24 * 3600));
+    /// let fence = client.redis_fence("orders")?.keep_marks(Duration::from_secs(7 * 24 * 3600));
     /// # Ok(()) }
     /// ```
     #[doc(alias = "ttl")]
@@ -279,27 +223,6 @@ impl RedisFence {
         claim.id = id;
         Ok((claim, reply))
     }
-
-    /// Sends one command of a call that began at `started`.
-    async fn send(
-        &self,
-        command: &'static str,
-        mark: &[u8],
-        arguments: Vec<Bytes>,
-        repeat: Repeat,
-        started: Instant,
-    ) -> Result<Value, Error> {
-        match &self.route {
-            Route::Fred(connection) => {
-                let timeout = self.timeout.unwrap_or(DEFAULT_TIMEOUT);
-                Sender { connection, timeout, repeat }.send(command, mark, arguments).await
-            }
-            Route::LockClient(transport) => {
-                let remaining = self.timeout.map(|timeout| timeout.saturating_sub(started.elapsed()));
-                transport.send(command, mark, arguments, remaining, is_accepted).await.map_err(explain)
-            }
-        }
-    }
 }
 
 /// A claim on a resource in Redis, used to run fenced commands. It is cheap to clone.
@@ -368,7 +291,6 @@ impl RedisClaim {
         let holder = EncodedHolder(self.token.holder()).to_string();
         let resource = EncodedResource(self.token.resource()).to_string();
         let keep = self.fence.keep.map_or(0, |keep| keep.as_millis().max(1)).to_string();
-        let repeat = if command.is_some() { Repeat::Never } else { Repeat::Harmless };
         let command = command.unwrap_or(FencedCommand { keys: Vec::new(), arguments: Vec::new() });
         if command.keys.iter().any(|key| **key == *self.mark) {
             // This is not refused, because a program may delete a mark when it knows that no stale holder is left.
@@ -379,9 +301,7 @@ impl RedisClaim {
         let mut arguments: Vec<&[u8]> =
             [&sequence, &holder, &resource, mode, &keep, &*self.id].map(str::as_bytes).into();
         arguments.extend(command.arguments.iter().map(Vec::as_slice));
-        let started = Instant::now();
-        let send = |command, arguments| self.fence.send(command, &self.mark, arguments, repeat, started);
-        let reply = FENCED.call(&keys, &arguments, send);
+        let reply = FENCED.call(&*self.fence.transport, self.fence.timeout, &keys, &arguments);
         self.parse_reply(reply.await.map_err(FenceError::Store)?)
     }
 
@@ -461,7 +381,7 @@ impl fmt::Debug for RedisFence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RedisFence")
             .field("scope", &self.scope)
-            .field("timeout", &self.timeout.unwrap_or(DEFAULT_TIMEOUT))
+            .field("timeout", &self.timeout)
             .field("keep", &self.keep)
             .finish_non_exhaustive()
     }

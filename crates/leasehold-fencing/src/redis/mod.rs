@@ -2,8 +2,6 @@
 
 mod command;
 mod fence;
-mod transport;
 
 pub use command::FencedCommand;
 pub use fence::{RedisClaim, RedisFence};
-pub use transport::Transport;

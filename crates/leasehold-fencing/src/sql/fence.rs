@@ -157,7 +157,7 @@ pub struct SqlFence<DB: Dialect> {
 
 impl<DB: Dialect> SqlFence<DB> {
     /// Creates a fence for tokens in `scope`. The scope `orders` covers the resources `orders`,
-    /// `orders:42` and `orders/42`.
+    /// `orders:42` and `orders/42`, and the numbered permits of `orders`, such as `orders#2`.
     ///
     /// A resource is the lock's whole name, including the client's prefix. The lock `lock:orders:42` therefore needs the
     /// scope `lock:orders`.

@@ -22,7 +22,7 @@ impl<DB: Dialect> SqlFence<DB> {
     ///
     /// It keeps these marks:
     ///
-    /// - That of the lock with the scope's own name, which is typically a leader's.
+    /// - That of the lock with the scope's own name, which is typically a leader's, and those of its numbered permits.
     /// - Those named in [`never_prune`](Self::never_prune).
     /// - Those that an open transaction has locked.
     /// - Those of plain tokens (1, 2, 3, …), which have no age.

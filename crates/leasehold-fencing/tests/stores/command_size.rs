@@ -1,7 +1,7 @@
 //! The limit on the words of a fenced command. `.ci/topologies` also runs this on Redis 6, which a long command crashes.
 
-use leasehold_fencing::{FencedCommand, RedisFence, lua};
-use leasehold_testdb::redis::{TIMEOUT, client};
+use leasehold_fencing::{FencedCommand, lua};
+use leasehold_testdb::redis::fence;
 use leasehold_testdb::tokens::token;
 use leasehold_testkit::Server;
 
@@ -9,7 +9,7 @@ use leasehold_testkit::Server;
 async fn errors(server: &Server, name: &str, key: &str, words: usize) -> Vec<String> {
     let token = token("stock", 7, 1);
     let arguments = vec!["x"; words - 2];
-    let fence = RedisFence::new(client(server).await, "stock").timeout(TIMEOUT);
+    let fence = fence(server, "stock").await;
     let command = arguments.iter().fold(FencedCommand::new(name).key(key), FencedCommand::arg);
     let result = fence.claim_and_call(&token, "mark", command).await;
     let mut errors = Vec::from_iter(result.err().map(|error| error.to_string()));

@@ -1,7 +1,7 @@
 //! Integers that Lua cannot represent exactly.
 
-use leasehold_fencing::{FencedCommand, RedisFence, lua};
-use leasehold_testdb::redis::{TIMEOUT, client};
+use leasehold_fencing::{FencedCommand, lua};
+use leasehold_testdb::redis::fence;
 use leasehold_testdb::tokens::token;
 use leasehold_testkit::Server;
 
@@ -12,7 +12,7 @@ async fn an_inexact_integer_is_an_error_that_says_that_the_command_has_run() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let token = token("stock", 7, 1);
-    let fence = RedisFence::new(client(&server).await, "stock").timeout(TIMEOUT);
+    let fence = fence(&server, "stock").await;
     let claim = fence.claim(&token, "mark").await.unwrap();
     let token = token.to_string();
     for number in [LAST_EXACT, -LAST_EXACT, LAST_EXACT + 2, -LAST_EXACT - 2, i64::MAX, i64::MIN] {

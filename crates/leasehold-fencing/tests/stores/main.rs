@@ -5,7 +5,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a test panics if its setup fails")]
 
-mod cluster;
 mod command_size;
 mod http;
 mod inexact;
@@ -13,11 +12,9 @@ mod issue;
 mod minio;
 mod object;
 mod object_resets;
-mod recovery;
 mod redis;
 mod redis_rs;
 mod s3;
 mod shared_client;
 mod sql;
 mod support;
-mod url;

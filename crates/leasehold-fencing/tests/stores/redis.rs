@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use leasehold_fencing::{FenceError, FencedCommand, RedisFence, Token, conformance};
-use leasehold_testdb::redis::{TIMEOUT, client, client_at};
+use leasehold_testdb::redis::{fence, fence_at};
 use leasehold_testdb::redis_store::RedisStore;
 use leasehold_testdb::tokens::token;
-use leasehold_testkit::{Direction, Relay, Server, eventually, stats};
+use leasehold_testkit::{Server, stats};
 
 async fn stock_fence(server: &Server) -> RedisFence {
-    RedisFence::new(client(server).await, "stock").timeout(TIMEOUT)
+    fence(server, "stock").await
 }
 
 fn get(key: &str) -> FencedCommand {
@@ -23,7 +23,7 @@ fn set(key: &str, value: impl AsRef<[u8]>) -> FencedCommand {
 #[tokio::test]
 async fn redis_conforms() {
     let server = Server::dedicated().await;
-    conformance(&RedisStore::new(client(&server).await, "run"), "run").await.unwrap();
+    conformance(&RedisStore::new(&server, "run").await, "run").await.unwrap();
 }
 
 #[tokio::test]
@@ -115,34 +115,6 @@ async fn returns_replies_and_keeps_the_claim_after_errors() {
     // The script is sent again after the server has dropped it from its cache.
     admin.call(&["SCRIPT", "FLUSH"]).await;
     claim.call(set("value", "2")).await.unwrap();
-}
-
-/// By default, fred resends in-flight commands after it reconnects.
-#[tokio::test]
-async fn does_not_resend_after_a_lost_reply() {
-    let server = Server::dedicated().await;
-    let mut admin = server.admin().await;
-    let relay = Relay::to(&server);
-    let client = client_at(&server.admin_url().replace(server.address(), &relay.address())).await;
-    let fence = RedisFence::new(client, "stock").timeout(Duration::from_secs(10));
-    let claim = fence.claim(&token("stock:1", 7, 1), "mark").await.unwrap();
-    relay.conn(0).pause(Direction::ToClient);
-    let waiting = {
-        let claim = claim.clone();
-        tokio::spawn(async move { claim.call(FencedCommand::new("INCR").key("count")).await })
-    };
-    eventually("the command has run", Duration::from_secs(5), async || {
-        admin.call(&["GET", "count"]).await.maybe_text().as_deref() == Some("1")
-    })
-    .await;
-    relay.cut();
-    let unknown = waiting.await.unwrap();
-    assert!(matches!(unknown, Err(FenceError::Store(_))), "{unknown:?}");
-    eventually("the client reconnects", Duration::from_secs(5), async || {
-        claim.call(get("count")).await.is_ok()
-    })
-    .await;
-    assert_eq!(claim.call(get("count")).await.unwrap().as_u64(), Some(1));
 }
 
 #[tokio::test]
@@ -264,7 +236,7 @@ async fn no_command_runs_if_the_user_may_not_renew_the_mark() {
     if server.lacks("redis.acl_check_cmd", (7, 0)) {
         return;
     }
-    let fence = RedisFence::new(client_at(&server.url()).await, "stock").timeout(TIMEOUT);
+    let fence = fence_at(&server.url(), "stock").await;
     let claim = fence.keep_marks(Duration::from_secs(60)).claim(&token("stock", 7, 1), "mark").await.unwrap();
     claim.call(set("value", "1")).await.unwrap_err();
     assert_eq!(server.admin().await.call(&["EXISTS", "value"]).await.int(), 0);

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use leasehold_fencing::lua::{CALL, CLAIM};
-use leasehold_fencing::{FenceError, FencedCommand, RedisFence, Token};
-use leasehold_testdb::redis::{TIMEOUT, client};
+use leasehold_fencing::{FenceError, FencedCommand, Token};
+use leasehold_testdb::redis::fence;
 use leasehold_testdb::tokens::token;
 use leasehold_testkit::Server;
 use redis::aio::MultiplexedConnection;
@@ -73,7 +73,7 @@ async fn each_rejection_from_redis_rs_has_its_own_code_and_runs_nothing() {
 async fn redis_rs_and_the_redis_fence_share_their_marks() {
     let server = Server::dedicated().await;
     let mut stock = Stock::on(&server).await;
-    let fence = RedisFence::new(client(&server).await, "stock").timeout(TIMEOUT);
+    let fence = fence(&server, "stock").await;
     let first = token("stock", 7, 1);
     let second = token("stock", 8, 2);
     let third = token("stock", 9, 3);
@@ -92,8 +92,7 @@ async fn redis_rs_and_the_redis_fence_share_their_marks() {
 async fn a_mark_in_use_loses_the_expiry_that_another_client_has_set() {
     let server = Server::dedicated().await;
     let mut stock = Stock::on(&server).await;
-    let fence =
-        RedisFence::new(client(&server).await, "stock").timeout(TIMEOUT).keep_marks(Duration::from_secs(60));
+    let fence = fence(&server, "stock").await.keep_marks(Duration::from_secs(60));
     let ours = token("stock", 7, 1);
     for script in [CLAIM, CALL] {
         let claim = fence.claim(&ours, "mark").await.unwrap();

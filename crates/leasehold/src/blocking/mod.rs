@@ -20,7 +20,7 @@
 //!
 //! # Differences from the async API
 //!
-//! - **Some methods are missing**, such as `run_spawned` and `redis_fence`, which need a runtime.
+//! - **Some methods are missing**, such as `run_spawned`, `redis_fence` and `issuer`, which need a runtime.
 //! - **Dropping a [`Guard`] waits for the release**, for at most 2 s. Otherwise a program without a runtime
 //!   could exit before the release is sent.
 //! - **[`Lock::run`] cannot interrupt its work.** The work should check [`Held::is_held`] between steps. If the

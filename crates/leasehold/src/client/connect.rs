@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tracing::{debug, warn};
 
 use super::builder::{ClientBuilder, Options};
+use super::fence::Numbering;
 use super::handles::{Defaults, Handles};
 use super::quorum::QuorumClient;
 use super::single::Client;
@@ -50,10 +51,9 @@ impl ClientBuilder {
                 .retrying(&connector, || std::future::ready(connection.check()))
                 .await
                 .map(|()| connection);
-            return Ok(Client::new(
-                self.start(connector, connected.map(|to| to as _), address, started)?,
-                None,
-            ));
+            let numbering = self.numbering();
+            let locks = self.start(connector, connected.map(|to| to as _), address, started)?;
+            return Ok(Client::new(locks, None, numbering));
         }
         ensure_runtime()?;
         self.connect_in(Environment::around(start_background()?)).await
@@ -93,7 +93,9 @@ impl ClientBuilder {
         if let Some(store) = self.memory.clone() {
             let (connector, connection) = self.join(store)?;
             let started = connector.now();
-            return Ok(Client::new(self.start(connector, Ok(connection), MEMORY_ADDRESS, started)?, None));
+            let numbering = self.numbering();
+            let locks = self.start(connector, Ok(connection), MEMORY_ADDRESS, started)?;
+            return Ok(Client::new(locks, None, numbering));
         }
         self.connect_lazy_in(Environment::around(start_background()?))
     }
@@ -140,9 +142,14 @@ impl ClientBuilder {
         started: Moment,
     ) -> Result<Client, Error> {
         let router = connected.map(Arc::new);
+        let numbering = self.numbering();
         let locks =
             self.start(connector, router.clone().map(|router| router as _), &endpoint.describe(), started)?;
-        Ok(Client::new(locks, Some(router?)))
+        Ok(Client::new(locks, Some(router?), numbering))
+    }
+
+    fn numbering(&self) -> Numbering {
+        Numbering { keep_counters: self.options.keep_counters, redisson: self.options.node.redisson }
     }
 }
 

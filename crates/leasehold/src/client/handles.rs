@@ -40,12 +40,6 @@ impl Handles {
         engine::health(&self.driver.context, &self.defaults.prefix).await
     }
 
-    pub(super) async fn probe(&self, name: &str) -> Result<(), Error> {
-        let keys =
-            Keys::new(&self.defaults.prefix, name).map_err(|error| Error::invalid(error.to_string()))?;
-        engine::probe(&self.driver.context, &keys).await
-    }
-
     pub(super) fn address(&self) -> &str {
         self.driver.context.backend.address()
     }

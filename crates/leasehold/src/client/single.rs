@@ -4,13 +4,13 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use leasehold_fencing::RedisFence;
+use leasehold_fencing::{Issuer, RedisFence};
 
 use crate::backend::Router;
 use crate::base::Kind;
 use crate::client::builder::ClientBuilder;
 use crate::client::connection_info::ConnectionInfo;
-use crate::client::fence::FenceTransport;
+use crate::client::fence::{FenceTransport, Numbering};
 use crate::client::handles::Handles;
 use crate::client::listing::{self, Listing};
 use crate::client::scan::{self, Scan};
@@ -42,14 +42,15 @@ pub struct Client {
     pub(super) handles: Handles,
     /// `None` for an in-memory client.
     router: Option<Arc<Router>>,
+    numbering: Numbering,
 }
 
 /// # Connecting, locking and closing
 ///
 /// Most programs need only these methods.
 impl Client {
-    pub(super) fn new(handles: Handles, router: Option<Arc<Router>>) -> Self {
-        Self { handles, router }
+    pub(super) fn new(handles: Handles, router: Option<Arc<Router>>, numbering: Numbering) -> Self {
+        Self { handles, router, numbering }
     }
 
     #[cfg(feature = "memory")]
@@ -84,6 +85,10 @@ impl Client {
     ///
     /// The locks are stored in the configured database even in a cluster, where fred itself ignores that setting and
     /// uses database 0. Leave it unset if `client` must reach the keys of the locks.
+    ///
+    /// **Without a TLS feature, fred's `Config::from_url` treats `rediss://` as `redis://`.** The configuration keeps no trace
+    /// of the scheme, so both clients then send the password unencrypted. Enable the feature `tls`, or pass the URL to
+    /// [`builder`](Self::builder), which refuses it without that feature.
     ///
     /// The TLS settings are used unchanged. If the server has only TLS 1.2, `tls-session-caching no` and
     /// `tls-auth-clients yes` or `optional`, set rustls's `Tls12Resumption::SessionIdOnly` in them. The server otherwise
@@ -275,43 +280,62 @@ impl Client {
     /// connection, and replaces it if the server has closed it. That check does not cover an idle limit, such as the
     /// server's setting `timeout`, that is below 31 s.
     ///
-    /// A failover can lose the latest writes. After `SENTINEL FAILOVER`, those include the writes until the Sentinels
-    /// announce the new primary, which takes about a second.
+    /// # Failovers
+    ///
+    /// A claim or a call succeeds only once the replicas have its effect, as the client's [`Ack`](crate::Ack) requires. It
+    /// therefore survives a failover under the same conditions as a lock. If that wait fails, the command may have run.
     ///
     /// # Timeouts
     ///
-    /// By default, a call waits for each reply for 1 s plus twice the measured round trip, whatever the
-    /// [`command_timeout`](ClientBuilder::command_timeout) is. Before that, it waits for up to
-    /// [`connect_timeout`](ClientBuilder::connect_timeout) for:
+    /// By default, each step of a call has its own limit:
     ///
-    /// - the first attempt to connect to a server;
-    /// - the first attempt to reconnect, while the locks are connected;
-    /// - the check of the connection after the runtime was blocked.
+    /// 1. A call that has not been sent waits for up to 60 s for a primary. So does one that a server has refused with
+    ///    `READONLY`, `MASTERDOWN` or `LOADING`. At most 10,000 calls of a client wait beyond their first second, and further
+    ///    ones fail. A permanent refusal, such as a wrong password, fails the call at once.
+    /// 2. From when the command is sent, the call waits for the reply for 1 s plus twice the measured round trip, whatever
+    ///    the [`command_timeout`](ClientBuilder::command_timeout) is.
+    /// 3. The call then waits for the replicas, as an acquisition does.
     ///
-    /// After a failed attempt, or while the connection does not reply, a call ends after one timeout. With the default
-    /// settings, the first call to a server that hangs therefore fails after 11 s, and later calls after 1 s.
-    ///
-    /// A timeout that you set with [`RedisFence::timeout`] covers the whole call, including these waits.
+    /// A timeout that you set with [`RedisFence::timeout`] covers all of these steps.
     ///
     /// # Failed calls
     ///
     /// A call returns an error reply of the server unchanged. Any other error says whether the command may have run. So
     /// does a reply that ends the connection, such as `NOAUTH` or `CLUSTERDOWN`, because every call in flight receives it.
+    /// The error's `is_temporary` and `may_have_changed_server` tell whether a call can be repeated.
     ///
     /// The fence works while the client is [closing](Self::close_within). Once its connections are closed, and in a
-    /// forked child, calls fail at once.
+    /// forked child, calls fail at once. That includes those that are waiting for a primary.
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for the client of an in-memory store.
+    /// This method does not fail. The client of an in-memory store returns a fence too, so that a test can build an
+    /// application's state, but every call of that fence fails.
     pub fn redis_fence(&self, scope: impl Into<Arc<str>>) -> Result<RedisFence, Error> {
-        let Some(router) = self.router.clone() else {
-            return Err(Error::invalid(
-                "an in-memory client has no Redis data to fence; connect to a server",
-            ));
-        };
-        let transport = FenceTransport { driver: self.handles.driver.clone(), router };
-        Ok(RedisFence::with_transport(Arc::new(transport), scope))
+        Ok(RedisFence::with_transport(self.fence_transport(), scope))
+    }
+
+    /// Returns an issuer of fencing tokens for work that needs no lock. Sends nothing.
+    ///
+    /// The issuer shares the counters of this client's locks. Its defaults are therefore the client's
+    /// [`plain_tokens`](ClientBuilder::plain_tokens), [`keep_counters`](ClientBuilder::keep_counters) and
+    /// [`redisson`](ClientBuilder::redisson). The client's [prefix](ClientBuilder::prefix) is not added to a resource.
+    ///
+    /// Its calls use the database, the connections and the timeouts of [`redis_fence`](Self::redis_fence), and fail in the
+    /// same cases. `issue` and `raise` succeed only once the replicas have the counter.
+    ///
+    /// ```no_run
+    /// # async fn doc(client: leasehold::Client, random_bytes: [u8; 16]) -> Result<(), Box<dyn std::error::Error>> {
+    /// let token = client.issuer().issue("reports", random_bytes).await?;
+    /// # Ok(()) }
+    /// ```
+    #[must_use]
+    pub fn issuer(&self) -> Issuer {
+        self.numbering.apply_to(Issuer::with_transport(self.fence_transport()))
+    }
+
+    fn fence_transport(&self) -> Arc<FenceTransport> {
+        Arc::new(FenceTransport { driver: self.handles.driver.clone(), router: self.router.clone() })
     }
 }
 
@@ -421,13 +445,6 @@ impl Client {
     /// This method is cancel safe.
     pub async fn health(&self) -> Health {
         self.handles.health().await
-    }
-
-    /// Waits until the replicas that a hold of `name` needs have all earlier writes of its primary. Unlike
-    /// [`health`](Self::health), it ignores the other shards. For the `leasehold` command; not part of the public API.
-    #[doc(hidden)]
-    pub async fn __wait_for_replicas(&self, name: &str) -> Result<(), Error> {
-        self.handles.probe(name).await
     }
 
     /// Returns the server's host and port, or its socket's path. Several seeds are separated by commas.

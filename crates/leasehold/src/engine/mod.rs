@@ -31,7 +31,7 @@ pub(crate) use ops::admission::{as_one_call, as_work, is_call_unsent};
 pub(crate) use ops::change::{change, change_share};
 pub(crate) use ops::confirm::{confirm, proclaim, reissue};
 pub(crate) use ops::hand_off::{adopt, hand_off};
-pub(crate) use ops::health::{health, probe};
+pub(crate) use ops::health::health;
 pub(crate) use ops::inspect::{evict, evict_hold, inspect, inspect_shared, request_stop};
 pub(crate) use ops::listing::{describe, scan, servers};
 pub(crate) use ops::multi::{TriedOwners, start_terms, try_acquire_all, try_acquire_one};

@@ -16,8 +16,9 @@ use crate::types::{Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
 /// Waiters share one queue, in order of arrival. Each gets the number that has been free longest, and a number that has
 /// never been used comes first. The server forgets that order a day after the last hold.
 ///
-/// Each number has its own rising [tokens](Held::token), whose resource is `<name>#<number>`. Do not fence the same
-/// store with a lock of that name.
+/// Each number has its own rising [tokens](Held::token), whose resource is `<name>#<number>`. A fence with the scope
+/// `<name>` accepts them all. In Redis, give each number its own mark. Do not fence the same store with a lock that is named
+/// like such a resource.
 ///
 /// Each handle applies its own size, so a rolling deployment can change it. Two clients never share a number, whatever
 /// their sizes. While they differ, a waiter for which no number is free also delays those behind it.

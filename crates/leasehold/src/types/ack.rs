@@ -10,6 +10,9 @@ use std::time::Duration;
 /// | [`Ack::replicas(n)`](Self::replicas) | `n` replicas | Nothing is acquired, and holds expire. |
 /// | [`Ack::none()`](Self::none) | No replica | Nothing changes. |
 ///
+/// The same replicas must have the effect of a call of [`Client::redis_fence`](crate::Client::redis_fence) or
+/// [`Client::issuer`](crate::Client::issuer).
+///
 /// Waiting adds a round trip to the primary, and one to the replicas, to each acquisition and hand-over. By default, a
 /// server without replicas has none of that cost.
 ///

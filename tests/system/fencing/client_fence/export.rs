@@ -6,7 +6,7 @@ mod recipe;
 use std::sync::Mutex;
 
 use futures_util::future::join_all;
-use leasehold_testkit::{ACL_RULE, Cluster, Failover, Server, eventually};
+use leasehold_testkit::{ACL_RULE, Cluster, Failover, Fault, Proxy, Server, eventually};
 
 use crate::support::{TIMEOUT, finish};
 
@@ -114,5 +114,19 @@ async fn export_renders_a_page_that_was_lost_without_an_error() {
     };
     let export = async || recipe::export(&client, &fence, "a", PAGES, render).await.is_ok();
     eventually("the export succeeds", TIMEOUT, export).await;
+    assert_complete(&server, "a", PAGES).await;
+}
+
+#[tokio::test]
+async fn export_repeats_a_write_after_a_temporary_error() {
+    let server = user().dedicated().start().await;
+    let proxy = Proxy::to(&server);
+    let mut fault = Some(Fault::Lost);
+    proxy.on_request(move |request| {
+        request.args.iter().find(|arg| **arg == b"page:5").and_then(|_| fault.take())
+    });
+    let (client, fence) = recipe::connect(&proxy.url()).await.unwrap();
+    let render = async |page| Ok(format!("content {page}"));
+    recipe::export(&client, &fence, "a", PAGES, render).await.unwrap();
     assert_complete(&server, "a", PAGES).await;
 }

@@ -1,10 +1,11 @@
-//! Tests `Client::redis_fence` on real servers. The simulation tests its timing and its faults.
+//! Tests `Client::redis_fence` and `Client::issuer` on real servers. The simulation tests its timing and its faults.
 
+mod cluster;
 mod export;
 mod replies;
 mod topologies;
 
-use leasehold::{Client, ErrorKind, Token};
+use leasehold::{Client, ClientBuilder, Token};
 use leasehold_fencing::{FencedCommand, RedisClaim, RedisFence};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::COMMAND_TIMEOUT;
@@ -57,7 +58,51 @@ fn the_fence_works_after_the_runtime_that_connected_it_has_ended() {
 }
 
 #[tokio::test]
-async fn an_in_memory_client_has_no_fence() {
-    let error = leasehold::memory::Store::new().client().redis_fence("job").unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Invalid, "{error}");
+async fn an_in_memory_client_has_a_fence_whose_calls_fail() {
+    let fence = fence_of(&leasehold::memory::Store::new().client());
+    let error = fence.claim(&Token::new("job", 7, [1; 16]).unwrap(), "mark").await.unwrap_err();
+    assert!(error.to_string().contains("an in-memory client has no Redis data"), "{error}");
+    assert!(!error.is_temporary() && !error.may_have_changed_server(), "{error}");
+}
+
+#[tokio::test]
+async fn a_call_to_a_dead_server_is_temporary_and_has_not_run() {
+    let server = Server::dedicated().await;
+    let client = Client::connect(&server.admin_url()).await.unwrap();
+    server.kill().await;
+    let fence = fence_of(&client).timeout(leasehold_tests::ms(200));
+    let error = fence.claim(&Token::new("job", 7, [1; 16]).unwrap(), "mark").await.unwrap_err();
+    assert!(error.is_temporary() && !error.may_have_changed_server(), "{error}");
+}
+
+#[tokio::test]
+async fn a_fence_accepts_the_numbered_permits_of_its_scope() {
+    let server = Server::dedicated().await;
+    let client = Client::connect(&server.admin_url()).await.unwrap();
+    let permit = client.numbered_permits("job", 2).unwrap().acquire().await.unwrap();
+    assert_eq!(fence_of(&client).claim(&permit.token(), "mark").await.unwrap().token().resource(), "job#0");
+}
+
+#[tokio::test]
+async fn the_issuer_shares_the_counters_of_the_locks_and_adds_no_prefix() {
+    let server = Server::dedicated().await;
+    let mut admin = server.admin().await;
+    admin.call(&["SELECT", "3"]).await;
+    let builder = || Client::builder(&format!("{}/3", server.admin_url())).prefix("app:");
+    let hour = std::time::Duration::from_secs(3_600);
+    let cases: [(ClientBuilder, _, _); 3] = [
+        (builder().keep_counters(hour), "{app:job}:fence", 3_500..=3_601),
+        (builder().plain_tokens(), "{app:job}:fence", -1..=-1),
+        (builder().redisson(), "redisson_lock_token:{app:job}", -1..=-1),
+    ];
+    for (builder, counter, seconds_left) in cases {
+        let client = builder.connect().await.unwrap();
+        let guard = client.lock("job").unwrap().acquire().await.unwrap();
+        let token = client.issuer().timeout(COMMAND_TIMEOUT).issue("app:job", [1; 16]).await.unwrap();
+        assert!(token.sequence() > guard.token().sequence(), "{counter}");
+        assert_eq!(admin.call(&["GET", counter]).await.text(), token.sequence().to_string());
+        assert!(seconds_left.contains(&admin.call(&["TTL", counter]).await.int()), "{counter}");
+        guard.release().await.unwrap();
+        admin.call(&["FLUSHDB"]).await;
+    }
 }

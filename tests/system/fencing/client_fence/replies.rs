@@ -1,8 +1,7 @@
-//! Error replies reach the caller as they do through `RedisFence::connect`.
+//! Error replies reach the caller as the server has sent them.
 
-use fred::types::config::Config;
 use leasehold::Client;
-use leasehold_fencing::{FenceError, FencedCommand, RedisClaim, RedisFence};
+use leasehold_fencing::{FenceError, FencedCommand, RedisClaim};
 use leasehold_testkit::{Direction, Fault, Proxy, Relay, Server};
 use leasehold_tests::COMMAND_TIMEOUT;
 
@@ -16,11 +15,8 @@ async fn error_of(claim: &RedisClaim, command: FencedCommand) -> (fred::error::E
 }
 
 #[tokio::test]
-async fn error_replies_keep_their_kind_and_text() {
+async fn the_error_of_a_command_keeps_its_text_and_is_permanent() {
     let server = Server::builder().dedicated().acl("~* &* +@all -lpush").start().await;
-    let config = Config::from_url(&server.url()).unwrap();
-    let connected =
-        claim(&RedisFence::connect(config, "job").await.unwrap().timeout(COMMAND_TIMEOUT), "{a}").await;
     let claim = claim(&fence_of(&Client::connect(&server.url()).await.unwrap()), "{a}").await;
     let create_group =
         FencedCommand::new("XGROUP").arg("CREATE").key("stream").arg("group").arg("$").arg("MKSTREAM");
@@ -33,7 +29,7 @@ async fn error_replies_keep_their_kind_and_text() {
     ] {
         let error = error_of(&claim, command.clone()).await;
         assert!(error.1.contains(part), "{error:?}");
-        assert_eq!(error, error_of(&connected, command).await);
+        assert!(!claim.call(command).await.unwrap_err().is_temporary(), "{error:?}");
     }
 }
 

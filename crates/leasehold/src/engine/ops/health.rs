@@ -45,11 +45,6 @@ pub(crate) async fn health(context: &Context, prefix: &str) -> Health {
     }
 }
 
-/// Probes only the shard that stores `keys`.
-pub(crate) async fn probe(context: &Context, keys: &Keys) -> Result<(), Error> {
-    Ok(context.backend.probe(keys, context.settings.command_timeout).await?)
-}
-
 /// Returns the fewest replicas that the client waits for on any shard, or `None` if no shard is known to have replicas.
 fn lowest_count(backend: &dyn Backend, names: &[Keys]) -> Option<u32> {
     let counts: Vec<_> = names.iter().map(|keys| backend.status(keys).replicas).collect();

@@ -5,6 +5,7 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use fred::error::{Error, ErrorKind};
 use fred::types::config::ConnectionConfig;
+use leasehold_fencing::redis_error::unwrap_script_error;
 
 use super::io_cause::{self, CLOSED_DURING_LOGIN};
 use super::{acl, cluster};
@@ -271,20 +272,6 @@ fn with_code(reply: &str) -> Cow<'_, str> {
     let trimmed = trim_reply(reply);
     let has_code = leading_code(trimmed).is_some();
     if has_code || !reply.contains("@user_script") { trimmed.into() } else { format!("ERR {trimmed}").into() }
-}
-
-/// Removes what Redis 6 and Kvrocks put before the error of a command in a script, as in
-/// `ERR Error running script (call to f_<digest>): @user_script:3: @user_script: 3: -OOM ...`.
-fn unwrap_script_error(reply: &str) -> &str {
-    let call =
-        reply.strip_prefix("ERR Error running script (").or(reply.strip_prefix("ERR running script ("));
-    let call = call.and_then(|rest| rest.split_once("): "));
-    let mut reply = call.map_or(reply, |(_, rest)| rest);
-    while let Some((_line, rest)) = reply.strip_prefix("@user_script:").and_then(|rest| rest.split_once(": "))
-    {
-        reply = rest;
-    }
-    reply.strip_prefix("Invalid argument: ").filter(|rest| rest.starts_with("WRONGTYPE")).unwrap_or(reply)
 }
 
 /// What an error of fred says about its command.

@@ -1,0 +1,28 @@
+//! The interface through which a fence and an issuer send their commands.
+
+use std::time::Duration;
+
+use fred::bytes::Bytes;
+use fred::error::Error;
+use fred::types::Value;
+use futures_util::future::BoxFuture;
+
+/// Sends the commands of a `RedisFence` or an `Issuer`. It is not a part of the stable API.
+#[doc(hidden)]
+pub trait Transport: Send + Sync {
+    /// Sends `command` to the server that has `key`. `arguments` must include the key. The transport of a fence must run
+    /// the command at most once.
+    ///
+    /// The call ends within `timeout`. `None` selects the client's default. An error reply keeps its kind and its
+    /// leading text. Any other error must come from [`redis_error::with_outcome`](crate::redis_error::with_outcome).
+    ///
+    /// If `has_effect` returns `true` for the reply, the transport of a lock client first waits for the replicas.
+    fn send<'a>(
+        &'a self,
+        command: &'static str,
+        key: &'a [u8],
+        arguments: Vec<Bytes>,
+        timeout: Option<Duration>,
+        has_effect: fn(&Value) -> bool,
+    ) -> BoxFuture<'a, Result<Value, Error>>;
+}
