@@ -102,7 +102,7 @@ async fn the_issuer_shares_the_counters_of_the_locks_and_adds_no_prefix() {
         assert!(token.sequence() > guard.token().sequence(), "{counter}");
         assert_eq!(admin.call(&["GET", counter]).await.text(), token.sequence().to_string());
         assert!(seconds_left.contains(&admin.call(&["TTL", counter]).await.int()), "{counter}");
-        guard.release().await.unwrap();
+        guard.release().await.unwrap().into_result().unwrap();
         admin.call(&["FLUSHDB"]).await;
     }
 }
