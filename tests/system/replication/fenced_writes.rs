@@ -20,10 +20,10 @@ const LAG: Duration = Duration::from_millis(200);
 const TOUCH: &str = include_str!("../../../crates/leasehold/src/backend/redis/scripts/lock/touch.lua");
 
 /// Repeats an idempotent call until the store replies to it.
-async fn repeat<T, E: std::fmt::Debug>(call: impl AsyncFn() -> Result<T, FenceError<E>>) -> T {
+async fn repeat<T>(call: impl AsyncFn() -> Result<T, FenceError<fred::error::Error>>) -> T {
     loop {
         match call().await {
-            Err(FenceError::Store(error)) => eprintln!("repeating a fenced call: {error:?}"),
+            Err(error) if error.is_temporary() => eprintln!("repeating a fenced call: {error:?}"),
             result => return result.unwrap(),
         }
         sleep(ms(20)).await;

@@ -68,8 +68,7 @@ impl Lock {
     /// If the job is already paused, this can extend the pause, but never shortens it. It then logs a warning, and the
     /// pause keeps its reason unless this call extends it. To shorten a pause, resume the job first.
     ///
-    /// A failover can undo the pause, even with [acknowledgement](crate::Ack). If the server loses its data, a scheduler that has
-    /// read the pause restores it.
+    /// If the server loses its data, a scheduler that has read the pause restores it.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

@@ -12,8 +12,8 @@ use crate::types::{Error, Refused};
 /// Use at most 1,000 parties if the clients poll instead of receiving push messages. The server's work for one group can then
 /// grow with the square of its size.
 ///
-/// A barrier does not wait for replicas. If a failover loses the release of a group, a party that has already left
-/// counts once more, so the next group passes with too few parties.
+/// With [replicas](crate::Ack), a party passes only once they have the release of its group. That takes one more request for
+/// each party.
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

@@ -118,7 +118,7 @@ impl Lock {
     ///
     /// The request is pushed if the holder's push connection is open. That is the case once the hold is a second old,
     /// except on a quorum, on Redis 6 and behind a proxy. Otherwise, or if the message is lost, the next renewal
-    /// delivers it. A failover can lose a request that has not been delivered.
+    /// delivers it.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

@@ -13,11 +13,11 @@ use std::time::Duration;
 /// The same replicas must have the effect of a call of [`Client::redis_fence`](crate::Client::redis_fence) or
 /// [`Client::issuer`](crate::Client::issuer).
 ///
-/// Waiting adds a round trip to the primary, and one to the replicas, to each acquisition and hand-over. By default, a
+/// Waiting adds a round trip to the replicas to each acquisition, and a hand-over also needs one to the primary. By default, a
 /// server without replicas has none of that cost.
 ///
-/// Releases, latch counts, semaphore sizes, requests to stop, and the pauses and granted retries of jobs are not acknowledged.
-/// The exception is a release that starts a `min_hold`, whose outcome is `Unknown` until the replicas have it.
+/// Every call that reports a change waits in the same way. Only releases, downgrades and a scheduler's registration do not.
+/// A release that starts a `min_hold` does, and its outcome is `Unknown` until the replicas have it.
 ///
 /// # The default
 ///

@@ -61,10 +61,10 @@ async fn only_a_leading_code_affects_the_routing() {
     }
     let of_redis_6 =
         "ERR Error running script (call to f_0): @user_script:1: @user_script: 1: -READONLY You can't write";
-    leasehold_testkit::eventually("the connection is replaced", super::TIMEOUT, async || {
-        answer(of_redis_6).await != first
-    })
-    .await;
+    let mut refusal = Some(Fault::Answered(format!("-{of_redis_6}\r\n")));
+    proxy.on_request(move |request| refusal.take_if(|_| request.script.is_some()));
+    // The command has not run, so the client sends it again.
+    assert_eq!(claim.call(increment("{a}")).await.unwrap().as_u64(), Some(1));
 }
 
 /// fred closes the connection at the first call's reply, and gives that reply to the second call too.

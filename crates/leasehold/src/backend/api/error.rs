@@ -44,7 +44,7 @@ pub(crate) enum BackendErrorKind {
     TimedOut,
     /// The server refuses requests for now, for example because it is loading or is a replica.
     Refusing,
-    /// Too few replicas acknowledged the hold, which may exist on the primary.
+    /// Too few replicas acknowledged the write, which may exist on the primary.
     Unacknowledged,
     /// The server is out of memory. Nothing was written.
     OutOfMemory,
@@ -137,6 +137,16 @@ impl BackendError {
     /// Marks the error as coming from a request that changes nothing, or that was never sent.
     pub(crate) fn without_effect(self) -> Self {
         Self { may_have_run: false, ..self }
+    }
+
+    /// Marks the error as coming from a step that follows a write. A router must not take it for a redirection of that write.
+    pub(crate) fn after_write(self) -> Self {
+        if self.redirect.is_some() {
+            let message =
+                "the key's hash slot was moving when the replicas were to acknowledge the write; try again";
+            return Self::maybe_applied(BackendErrorKind::Unavailable, message);
+        }
+        Self { may_have_run: true, ..self }
     }
 
     /// Returns `true` if a retry may succeed without an operator's intervention.

@@ -16,13 +16,12 @@ pub(crate) struct SlotRequest<'a> {
     pub(crate) op: SlotOp<'a>,
 }
 
-/// What a [`SlotRequest`] does. Each operation can be repeated safely.
+/// What a [`SlotRequest`] does. Each operation can be repeated safely, and all but `Read` and `Register` wait for the replicas.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum SlotOp<'a> {
     /// Changes nothing.
     Read(Option<&'a FixedSlot>),
-    /// Counts an attempt, if the worker holds the lock and the slot's rules allow one. The reply waits for the
-    /// replicas.
+    /// Counts an attempt, if the worker holds the lock and the slot's rules allow one.
     Start {
         slot: &'a FixedSlot,
         worker: Worker<'a>,
@@ -34,7 +33,7 @@ pub(crate) enum SlotOp<'a> {
         missed: Option<Missed>,
     },
     /// Closes the slot, if the worker holds the lock. A closed slot keeps its record, unless the worker has forced an
-    /// attempt. The reply waits for the replicas.
+    /// attempt.
     Succeed { slot: &'a FixedSlot, worker: Worker<'a> },
     /// Ends an attempt, whether or not its owner still holds the lock.
     Fail { slot: &'a FixedSlot, failure: &'a FailedAttempt },

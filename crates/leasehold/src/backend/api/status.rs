@@ -35,6 +35,8 @@ pub(crate) struct ShardStatus {
     pub(crate) has_restarted: bool,
     /// How many replicas must acknowledge a hold. `None` if the client knows of none that it should wait for.
     pub(crate) replicas: Option<u32>,
+    /// No replica has to acknowledge a write. `false` until the client knows that.
+    pub(crate) needs_no_ack: bool,
     /// The counted replicas are late, so the holder in a reply may never get its guard.
     pub(crate) is_ack_overdue: bool,
     /// The measured round-trip time.

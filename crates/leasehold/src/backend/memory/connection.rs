@@ -228,7 +228,12 @@ impl Backend for Connection {
     }
 
     fn status(&self, _: &Keys) -> ShardStatus {
-        ShardStatus { tracks_changes: true, can_mix_hash_tags: true, ..ShardStatus::default() }
+        ShardStatus {
+            tracks_changes: true,
+            can_mix_hash_tags: true,
+            needs_no_ack: true,
+            ..ShardStatus::default()
+        }
     }
 
     fn extended(&self) -> Option<&dyn ExtendedOps> {

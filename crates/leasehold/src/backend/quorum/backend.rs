@@ -287,6 +287,7 @@ impl Backend for Quorum {
             run_id_since: Moment::default(),
             has_restarted: false,
             replicas: None,
+            needs_no_ack: true,
             is_ack_overdue: false,
             // A reply from one server says nothing about a majority.
             answered_at: None,

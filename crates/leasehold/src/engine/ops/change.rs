@@ -1,16 +1,21 @@
 //! Changes a hold's share, or the capacity of a semaphore or latch.
 
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
 use tracing::debug;
 
-use super::retry::send_with_retries;
+use super::retry::send_persistently;
 use crate::backend::api::{Change, ChangeOp, ChangeReply, Share};
 use crate::base::{Keys, LostReason, OwnerId};
 use crate::engine::context::Context;
 use crate::engine::events::{loss, waitlist};
 use crate::engine::state::Record;
 use crate::types::{Error, Phase};
+
+/// How long the client repeats a latch's change that may have run. The last attempt must arrive while the server still has
+/// the change's tombstone, which lasts 60 s.
+const LATCH_PERSISTENCE: Duration = Duration::from_secs(45);
 
 /// Changes a hold's share without waiting. Returns `false` if other holders leave too little capacity. If the future
 /// is dropped, the hold has either share.
@@ -56,7 +61,10 @@ pub(crate) async fn change(
     // Fails on a quorum, because one server must decide a change atomically.
     let backend = context.backend.require_extended()?;
     let unanswered = UnansweredRequests { context, keys, count: AtomicU32::new(0) };
-    let (sent, reply) = send_with_retries(context, keys, Phase::Change, || {
+    // The caller can repeat any other change, but would count a latch down twice.
+    let is_latch = matches!(op, ChangeOp::Close(..) | ChangeOp::CountDown(_));
+    let persistence = if is_latch { LATCH_PERSISTENCE } else { Duration::ZERO };
+    let (sent, reply) = send_persistently(context, keys, Phase::Change, persistence, || {
         let sent = context.now();
         unanswered.count.fetch_add(1, Ordering::Relaxed);
         let reply = backend.change(Change { keys, owner, op }, context.settings.command_timeout);

@@ -1,5 +1,7 @@
 //! Retries requests that are safe to run more than once.
 
+use std::time::Duration;
+
 use tracing::debug;
 
 use crate::backend::api::{BackendError, Call};
@@ -22,18 +24,30 @@ pub(super) async fn retry<T, F: Future<Output = Result<T, BackendError>>>(
     keys: &Keys,
     request: impl Fn(u32) -> F,
 ) -> Result<T, BackendError> {
+    retry_while_unknown(context, keys, Duration::ZERO, request).await
+}
+
+/// Like [`retry`], but makes further attempts for `persistence` after the first one that may have run.
+async fn retry_while_unknown<T, F: Future<Output = Result<T, BackendError>>>(
+    context: &Context,
+    keys: &Keys,
+    persistence: Duration,
+    request: impl Fn(u32) -> F,
+) -> Result<T, BackendError> {
     let mut attempt = 0;
-    let mut may_have_run = false;
+    let mut unknown_since = None;
     loop {
+        let sent = context.now();
         let error = match request(attempt).await {
             Ok(reply) => return Ok(reply),
             Err(error) => error,
         };
         debug!(lock = keys.name(), fault = %error, attempt, "a request failed");
         // `may_have_run` is false only if the request certainly had no effect.
-        may_have_run |= error.may_have_run;
-        if !(error.is_temporary() && may_retry(attempt)) {
-            return Err(BackendError { may_have_run, ..error });
+        unknown_since = unknown_since.or(error.may_have_run.then_some(sent));
+        let persists = unknown_since.is_some_and(|since| context.now().since(since) < persistence);
+        if !(error.is_temporary() && (may_retry(attempt) || persists)) {
+            return Err(BackendError { may_have_run: unknown_since.is_some(), ..error });
         }
         context.back_off(attempt).await;
         attempt += 1;
@@ -48,10 +62,21 @@ pub(crate) async fn send_with_retries<'a, T>(
     phase: Phase,
     request: impl Fn() -> Call<'a, T>,
 ) -> Result<T, Error> {
+    send_persistently(context, keys, phase, Duration::ZERO, request).await
+}
+
+/// Like [`send_with_retries`], but keeps repeating a request for `persistence` once it may have run.
+pub(super) async fn send_persistently<'a, T>(
+    context: &Context,
+    keys: &Keys,
+    phase: Phase,
+    persistence: Duration,
+    request: impl Fn() -> Call<'a, T>,
+) -> Result<T, Error> {
     context.ensure_not_forked()?;
     context.ensure_can_send(keys)?;
     let started = context.now();
     context.earlier_releases(keys).await;
-    let result = retry(context, keys, |_| request()).await;
+    let result = retry_while_unknown(context, keys, persistence, |_| request()).await;
     result.map_err(|error| context.annotate(error.into(), keys, phase, started))
 }

@@ -13,7 +13,7 @@ fn fail_each_operation(faults: &[Fault; 3], attempts: usize, check: fn(&Error) -
             let error = match request {
                 "try" => rig.lock.no_wait().acquire().await.unwrap_err(),
                 "acquire_all" => rig.client.all(["a", "b"]).unwrap().no_wait().acquire().await.unwrap_err(),
-                "change" => rig.client.latch("b").unwrap().count_down().await.unwrap_err(),
+                "change" => rig.client.semaphore("b", 1).unwrap().resize(2).await.unwrap_err(),
                 // An adoption that may have run is retried until its lease has passed.
                 "adopt" => {
                     rig.lock.clone().with(|spec| spec.lease = ms(1)).adopt(&hand_off).await.unwrap_err()
@@ -42,11 +42,24 @@ fn only_temporary_failures_are_attempted_three_times() {
     }
 }
 
-/// A caller that repeated a count-down that had in fact run would open the latch too early.
 #[test]
 fn error_reports_whether_any_attempt_may_have_run() {
     fail_each_operation(&[RESET, LOADING, LOADING], 3, Error::may_have_changed_server);
     fail_each_operation(&[LOADING; 3], 3, |error| !error.may_have_changed_server());
+}
+
+/// The server remembers a count-down for a minute.
+#[test]
+fn only_a_count_down_that_may_have_run_is_retried_for_45_seconds() {
+    for (first, expected) in [(RESET, ms(45_000)..ms(47_000)), (LOADING, Duration::ZERO..SECOND)] {
+        Rig::run(async |rig| {
+            rig.plan("change", std::iter::once(first.clone()).chain(repeat(LOADING)));
+            let started = Instant::now();
+            let error = rig.client.latch("b").unwrap().count_down().await.unwrap_err();
+            assert!(expected.contains(&started.elapsed()), "{:?}", started.elapsed());
+            assert_eq!(error.may_have_changed_server(), !expected.start.is_zero());
+        });
+    }
 }
 
 #[test]

@@ -73,7 +73,8 @@ fn a_call_behind_a_clusterdown_reply_leaves_no_lock() {
         scene.world.network().latency = 10..=10;
         // The calls are cancelled before they are retried.
         let builder = scene.deployment.builder().retry(ms(2_000), ms(2_000), Duration::ZERO);
-        let peer = scene.peer("a", builder).await;
+        // With `WAIT`, the second call would not be sent before the first has its reply.
+        let peer = scene.peer("a", builder.acknowledge(crate::Ack::none())).await;
         let [refused, served] = ["{a}1", "{a}2"].map(|name| peer.handle(name, Kind::Lock, LEASE));
         served.acquire().await.unwrap().release().await.unwrap();
         sleep(ms(1_000)).await;

@@ -41,10 +41,13 @@ fn request_is_pushed_and_a_lost_message_delays_it_until_the_next_renewal() {
             scene.world.network().latency = 1..=1;
             let holder = scene.peer("holder", scene.deployment.builder()).await;
             let operator = scene.peer("operator", scene.deployment.builder()).await;
+            // This opens the connection that waits for replicas.
+            assert!(operator.client().health().await.is_ready());
             let first = holder.handle("a", kind, LEASE).acquire().await.unwrap();
             sleep(ms(2_500)).await;
-            // The server does not have the script yet, which adds a round trip.
-            assert!(ask(&scene, operator.client(), &first.guard).await <= ms(4));
+            // The server does not have the script yet, which adds a round trip, and in the cluster one to the replica.
+            let limit = if layout == Layout::Cluster { ms(6) } else { ms(4) };
+            assert!(ask(&scene, operator.client(), &first.guard).await <= limit);
             first.release().await.unwrap();
 
             let second = holder.handle("a", kind, LEASE).acquire().await.unwrap();

@@ -11,7 +11,7 @@ use crate::backend::find_script;
 use crate::backend::transport::Command;
 use crate::base::OwnerId;
 
-/// What happens to one request. Other requests on its connection are not affected.
+/// What happens to one request. Other requests on its connection are not affected, unless they share its pipeline.
 #[derive(Clone)]
 pub(in crate::simulation) enum Fault {
     Pass,
@@ -103,6 +103,13 @@ impl Tap {
 }
 
 impl Fault {
+    /// Returns the delay of a `DelayRequest`, and replaces that fault with `Pass`.
+    pub(super) fn take_request_delay(&mut self) -> Option<Duration> {
+        let Self::DelayRequest(delay) = *self else { return None };
+        *self = Self::Pass;
+        Some(delay)
+    }
+
     pub(super) async fn apply(
         self,
         request: impl Future<Output = Result<Value, Error>>,

@@ -240,6 +240,10 @@ impl SimulatedTransport {
         }
     }
 
+    fn intercept(&self, command: &mut Command) -> Fault {
+        self.tap.as_ref().map_or(Fault::Pass, |tap| tap.lock().intercept(command))
+    }
+
     fn send_words(&self, name: &'static str, words: Vec<String>) -> Request<'_, ()> {
         Box::pin(
             self.send(name, words.into_iter().map(Bytes::from).collect(), None).map(|reply| reply.map(drop)),
@@ -257,19 +261,25 @@ impl Transport for SimulatedTransport {
         let limit = limit.map(|limit| limit.max(Duration::from_millis(1)));
         Box::pin(async move {
             let mut command = (command, arguments);
-            let fault = self.tap.as_ref().map_or(Fault::Pass, |tap| tap.lock().intercept(&mut command));
+            let fault = self.intercept(&mut command);
             within(limit, fault.apply(async { self.queue(command, limit).await })).await
         })
     }
 
     fn send_pipeline(
         &self,
-        commands: Vec<Command>,
+        mut commands: Vec<Command>,
         limit: Duration,
     ) -> Request<'_, Vec<Result<Value, Error>>> {
         Box::pin(within(Some(limit), async move {
-            let replies =
-                join_all(commands.into_iter().map(|command| self.queue(command, Some(limit)))).await;
+            let mut faults: Vec<_> = commands.iter_mut().map(|command| self.intercept(command)).collect();
+            // A command of a pipeline cannot overtake another, so a delay applies to all.
+            if let Some(delay) = faults.iter_mut().filter_map(Fault::take_request_delay).max() {
+                sleep(delay).await;
+            }
+            let send =
+                |(command, fault): (_, Fault)| fault.apply(async { self.queue(command, Some(limit)).await });
+            let replies = join_all(commands.into_iter().zip(faults).map(send)).await;
             let mut errors = replies.iter().filter_map(|reply| reply.as_ref().err());
             match errors.find(|error| matches!(error.kind(), ErrorKind::Canceled | ErrorKind::Timeout)) {
                 Some(error) => Err(error.clone()),

@@ -11,11 +11,14 @@ use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::acknowledge::{self, Lookup, Origin, batches, calls, new_holds};
+use super::acknowledge::calls::{self, Write};
+use super::acknowledge::earlier::Origin;
+use super::acknowledge::job::Touch;
+use super::acknowledge::{Lookup, batches};
 use super::fence::FenceConnection;
 use super::push_state::PushStatus;
 use super::state::NodeState;
-use super::{batch, gate, inspect, observe, scan, tracking};
+use super::{acquire, batch, gate, inspect, observe, scan, tracking};
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, Call, Change, ChangeOp,
     ChangeReply, Claim, Delivery, ExtendedOps, Mode, Observation, Observe, Ownership, Proclaim, RaiseToken,
@@ -26,7 +29,7 @@ use crate::backend::api::{
     Admit, BackendErrorKind, Describe, Page, Priority, RequestStop, ScanStep, SlotOp, SlotReply, SlotRequest,
 };
 use crate::backend::redis::codec::reply::Batched;
-use crate::backend::redis::codec::{Args, BatchAcquire, BatchOp, reply, request, slot};
+use crate::backend::redis::codec::{Args, BatchOp, reply, request, slot};
 use crate::backend::redis::conn::Link;
 use crate::backend::redis::scripts::{SCRIPTS, Script};
 use crate::base::{Arrival, Keys, Moment, OwnerId};
@@ -43,27 +46,15 @@ pub(crate) struct RedisNode {
 }
 
 impl RedisNode {
-    /// Calls a script over the link of the current task.
-    async fn call(
+    /// Calls a script that only reads, over the link of the current task.
+    async fn read(
         &self,
-        script: &Script,
-        timeout: impl Into<Timeout>,
-        args: impl FnMut() -> Args + Send,
-    ) -> Result<Value> {
-        self.state.call(self.state.links.nearest(), script, timeout, args).await
-    }
-
-    /// Calls a script and decodes its reply. Closes the connection if the reply does not match the request.
-    async fn call_checked<T>(
-        &self,
-        link: Link,
         script: &Script,
         timeout: Duration,
         args: impl FnMut() -> Args + Send,
-        decode: impl FnOnce(Value) -> Result<T>,
-    ) -> Result<T> {
-        let (value, session) = self.state.call_with_session(link, script, timeout, args).await?;
-        decode(value).inspect_err(|error| self.state.close_if_shifted(&session, error))
+    ) -> Result<Value> {
+        let reply = self.state.call_unacknowledged(self.state.links.nearest(), script, timeout, args).await;
+        reply.map_err(BackendError::without_effect)
     }
 
     pub(crate) async fn claim_at(
@@ -74,7 +65,12 @@ impl RedisNode {
     ) -> Result<Reply<Ownership>> {
         let script = &SCRIPTS.of(request.keys.kind()).claim;
         let args = || request::claim(&request, lookup != Lookup::Normal);
-        calls::write_hold(&self.state, (script, request.keys), timeout, lookup, args).await
+        calls::write_hold(
+            &self.state,
+            Write { lookup, ..Write::new(&self.state, script, request.keys, timeout) },
+            args,
+        )
+        .await
     }
 
     pub(crate) async fn proclaim_at(
@@ -84,7 +80,8 @@ impl RedisNode {
         lookup: Lookup,
     ) -> Result<Reply<Ownership>> {
         let args = || request::proclaim(&request);
-        calls::write_hold(&self.state, (&SCRIPTS.proclaim, request.keys), timeout.into(), lookup, args).await
+        let call = Write::new(&self.state, &SCRIPTS.proclaim, request.keys, timeout);
+        calls::write_hold(&self.state, Write { lookup, ..call }, args).await
     }
 
     pub(crate) async fn renew_at(
@@ -94,20 +91,6 @@ impl RedisNode {
         lookup: Lookup,
     ) -> Result<Vec<Result<Ownership>>> {
         calls::renew(&self.state, batch, timeout, lookup).await
-    }
-
-    pub(crate) async fn acknowledge_at(
-        &self,
-        hold: &Renew,
-        timeout: Duration,
-        lookup: Lookup,
-    ) -> Result<Ownership> {
-        new_holds::acknowledge(&self.state, hold, timeout, lookup).await
-    }
-
-    /// Returns the origin of the next call for `keys`, which decides whether its holds need acknowledgement.
-    pub(crate) fn origin(&self, keys: &Keys) -> Origin {
-        Origin::new(&self.state, keys)
     }
 
     pub(crate) async fn command(&self, command: &'static str, arguments: Vec<Bytes>) -> Result<Value> {
@@ -267,51 +250,16 @@ impl Drop for RedisNode {
 
 #[async_trait]
 impl Backend for RedisNode {
-    async fn acquire(&self, mut request: Acquire<'_>, timeout: Duration) -> Result<Reply<AcquireReply>> {
+    async fn acquire(&self, request: Acquire<'_>, timeout: Duration) -> Result<Reply<AcquireReply>> {
         let state = &*self.state;
-        let Acquire { keys, owner, lease, mode, .. } = request;
-
-        if mode != Mode::Try && !request.is_unsubscribed {
+        let Acquire { keys, is_unsubscribed, .. } = request;
+        if request.mode != Mode::Try && !is_unsubscribed {
             state.push.note_needed(Duration::ZERO);
         }
-        let link = state.links.nearest();
-        gate::check_request(state, link, timeout).await?;
-        let in_flight = state.batch_queue(link).start_op(batch::hash_slot(state, keys));
-        // The batch script issues clock tokens only, and knows no tickets.
-        if in_flight.under_load
-            && request.share.is_hold()
-            && matches!(mode, Mode::Try | Mode::Wait(None))
-            && !state.config.fence_ttl.is_zero()
-            && batch::accepts(state, link, keys)
-        {
-            let op = BatchOp {
-                keys: keys.clone(),
-                owner,
-                acquire: Some(BatchAcquire {
-                    share: request.share,
-                    lease,
-                    holder_info: request.holder_info.to_owned(),
-                }),
-            };
-            let batched = batch::submit(state, link, op, timeout).await?;
-            gate::check_reply(state)?;
-            match batched {
-                Batched::Applied(at) => return Ok(reply::acquired_at(at, lease)),
-                // Later calls are no longer batched, and would overtake this one if it had no ticket. A ticket would
-                // exempt it from `max_waiters`.
-                Batched::Skipped(ticket) if mode != Mode::Try && request.max_waiters == 0 => {
-                    request.mode = Mode::Wait(ticket);
-                }
-                Batched::Skipped(_) => {}
-            }
-            state.admission.force(link);
-        }
-        let args = || state.encoder.acquire(&request, request.is_unsubscribed || self.polls(keys));
-        let sent = Instant::now();
-        let decode = |value| reply::acquire(value, &request);
-        let reply = self.call_checked(link, &SCRIPTS.of(keys.kind()).acquire, timeout, args, decode).await?;
-        gate::check_reply(state)?;
-        self.keep_waiter_informed(keys, &reply.body, request.is_unsubscribed, sent);
+        let encode =
+            |request: &Acquire<'_>| state.encoder.acquire(request, is_unsubscribed || self.polls(keys));
+        let (reply, sent) = acquire::acquire(state, request, timeout, encode).await?;
+        self.keep_waiter_informed(keys, &reply.body, is_unsubscribed, sent);
         Ok(reply)
     }
 
@@ -335,23 +283,24 @@ impl Backend for RedisNode {
             && batch::accepts(state, link, keys)
         {
             let op = BatchOp { keys: keys.clone(), owner, acquire: None };
-            if let Batched::Applied(_) = batch::submit(state, link, op, timeout).await? {
+            if let Batched::Applied(_) = batch::submit(state, link, op, false, timeout).await? {
                 return Ok(Reply::new(ServerTime(0), ReleaseReply::RELEASED));
             }
         }
         let args = || state.encoder.release(&request, state.process().channel_id);
-        let decode = |value| reply::release(value, keys);
-        let reply = self.call_checked(link, &SCRIPTS.of(keys.kind()).release, timeout, args, decode).await?;
+        let touch = || Touch::Lock(keys.clone());
+        let origin = (!request.min_hold.is_zero()).then(|| Origin::new(state, touch));
+        let (value, session) =
+            state.call_with_session(link, &SCRIPTS.of(keys.kind()).release, timeout, args).await?;
+        let reply =
+            reply::release(value, keys).inspect_err(|error| state.close_if_shifted(&session, error))?;
         if batchable && matches!(reply.body, ReleaseReply::Released { .. }) {
             // The reply has the server's time only if a batch would have skipped the release.
             state.batch_queue(link).contended.set(keys, reply.at != ServerTime(0));
         }
-        if !request.min_hold.is_zero()
-            && reply.starts_min_hold()
-            && acknowledge::is_required(state) != Some(false)
-        {
+        if let Some(origin) = origin.filter(|origin| reply.starts_min_hold() && !origin.is_exempt(state)) {
             // A replica without this release would free the lock when the lease ends, which can be sooner.
-            let acknowledged = Box::pin(calls::probe(state, keys, timeout)).await;
+            let acknowledged = Box::pin(origin.acknowledge(state, &session, touch())).await;
             acknowledged.map_err(|error| {
                 BackendError::maybe_applied(BackendErrorKind::Unacknowledged, error.message)
             })?;
@@ -360,18 +309,22 @@ impl Backend for RedisNode {
     }
 
     async fn raise_token(&self, request: RaiseToken<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
-        let script = &SCRIPTS.of(request.keys.kind()).raise;
-        reply::ownership(self.call(script, timeout, || self.state.encoder.raise_token(&request)).await?)
+        let call = Write::new(&self.state, &SCRIPTS.of(request.keys.kind()).raise, request.keys, timeout);
+        let answer = calls::write(&self.state, call, || self.state.encoder.raise_token(&request)).await?;
+        answer.decode(reply::ownership, |reply| matches!(reply.body, Ownership::Held { .. }))
     }
 
     async fn inspect(&self, keys: &Keys, timeout: Duration) -> Result<Seen> {
-        let value = self.call(&SCRIPTS.inspect, timeout, || request::inspect(keys)).await;
-        value.and_then(reply::inspect).map_err(BackendError::without_effect)
+        let value = self.read(&SCRIPTS.inspect, timeout, || request::inspect(keys)).await?;
+        reply::inspect(value).map_err(BackendError::without_effect)
     }
 
     async fn request_stop(&self, request: RequestStop<'_>, timeout: Duration) -> Result<bool> {
-        let args = || self.state.encoder.request_stop(&request, self.state.process().channel_id);
-        Ok(self.call(&SCRIPTS.stop, timeout, args).await?.as_u64() == Some(1))
+        let state = &*self.state;
+        let args = || state.encoder.request_stop(&request, state.process().channel_id);
+        let answer =
+            calls::write(state, Write::new(state, &SCRIPTS.stop, request.keys, timeout), args).await?;
+        answer.decode(|value| Ok(value.as_u64() == Some(1)), |is_stored| *is_stored)
     }
 
     async fn describe(&self, request: Describe<'_>, timeout: Duration) -> Result<Inspection> {
@@ -397,7 +350,7 @@ impl Backend for RedisNode {
             return Ok(());
         }
         state
-            .call(state.links.nearest(), &SCRIPTS.untrack, timeout, || request::untrack(keys))
+            .call_unacknowledged(state.links.nearest(), &SCRIPTS.untrack, timeout, || request::untrack(keys))
             .await
             .map(drop)
     }
@@ -473,6 +426,7 @@ impl Backend for RedisNode {
                 .run_id
                 .filter(|_| is_standalone && needs_no_ack && gate::check(&self.state).is_ok()),
             run_id_since: process.since,
+            needs_no_ack,
             has_restarted: process.pause().is_some(),
             replicas: count.filter(|count| *count > 0 || replicas.is_replicated()),
             is_ack_overdue: replicas.is_overdue(),
@@ -519,19 +473,25 @@ impl ExtendedOps for RedisNode {
         request: AcquireAll<'_>,
         timeout: Duration,
     ) -> Result<Reply<AcquireAllReply>> {
-        let args = || self.state.encoder.acquire_all(&request);
-        let decode = |value| reply::acquire_all(value, &request);
-        let link = self.state.links.nearest();
-        gate::check_request(&self.state, link, timeout).await?;
-        let reply = self.call_checked(link, &SCRIPTS.acquire_all, timeout, args, decode).await?;
-        gate::check_reply(&self.state).map(|()| reply)
+        acquire::acquire_all(&self.state, request, timeout).await
     }
 
     async fn adopt(&self, request: Adopt<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
+        let state = &*self.state;
+        let Adopt { keys, owner, .. } = request;
+        let origin = Origin::new(state, || Touch::Lock(keys.clone()));
         // Uses the same connection as cleanup. If cleanup overtook a cancelled adoption, the previous owner would
         // keep the hold until its lease ends.
-        let args = || self.state.encoder.adopt(&request);
-        reply::ownership(self.state.call(Link::Background, &SCRIPTS.adopt, timeout, args).await?)
+        let args = || state.encoder.adopt(&request);
+        let mut reply = reply::ownership(
+            state.call_unacknowledged(Link::Background, &SCRIPTS.adopt, timeout, args).await?,
+        )?;
+        if matches!(reply.body, Ownership::Held { .. }) {
+            let remaining =
+                acquire::acknowledge_hold(state, origin, &mut reply, (keys, owner), timeout).await?;
+            reply.body = remaining.unwrap_or(reply.body);
+        }
+        Ok(reply)
     }
 
     async fn proclaim(&self, request: Proclaim<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
@@ -539,17 +499,22 @@ impl ExtendedOps for RedisNode {
     }
 
     async fn change(&self, request: Change<'_>, timeout: Duration) -> Result<Reply<ChangeReply>> {
+        let state = &*self.state;
         let is_upgrade = matches!(request.op, ChangeOp::Share(Share::WRITER, _));
         if is_upgrade {
-            gate::wait(&self.state, Link::Background, timeout).await?;
+            gate::wait(state, Link::Background, timeout).await?;
         }
-        // A lost downgrade is harmless, because the client already uses the smaller share.
-        if is_upgrade && acknowledge::decide(&self.state, request.keys, Link::Background, timeout).await? {
-            return Box::pin(calls::upgrade(&self.state, request, timeout)).await;
+        // Without replicas, this uses the same connection as rechecks, which should see the effect of a cancelled change.
+        let call =
+            Write { link: Link::Background, ..Write::new(state, &SCRIPTS.change, request.keys, timeout) };
+        let args = || state.encoder.change(&request);
+        let decode = |value| reply::change(value, request.keys);
+        if matches!(request.op, ChangeOp::Share(..)) && !is_upgrade {
+            // A lost downgrade is harmless, because the client already uses the smaller share.
+            return decode(state.call_unacknowledged(call.link, call.script, timeout, args).await?);
         }
-        // Uses the same connection as rechecks, which must see the effect of a cancelled change.
-        let args = || self.state.encoder.change(&request);
-        reply::change(self.state.call(Link::Background, &SCRIPTS.change, timeout, args).await?, request.keys)
+        let answer = calls::write(state, call, args).await?;
+        answer.decode(decode, |reply| matches!(reply.body, ChangeReply::Applied(_)))
     }
 
     async fn inspect_shared(&self, keys: &Keys, timeout: Duration) -> Result<SeenShares> {
@@ -563,14 +528,19 @@ impl ExtendedOps for RedisNode {
     async fn slot(&self, request: SlotRequest<'_>, timeout: Duration) -> Result<SlotReply> {
         let script = slot::script(request.op);
         let args = || slot::args(&request);
+        let call = Write::new(&self.state, script, request.keys, timeout);
         match request.op {
-            SlotOp::Start { .. } | SlotOp::Succeed { .. } => calls::slot(&self.state, request, timeout).await,
-            SlotOp::Read(_) => self
-                .call(script, timeout, args)
-                .await
-                .and_then(slot::reply)
-                .map_err(BackendError::without_effect),
-            _ => slot::reply(self.call(script, timeout, args).await?),
+            SlotOp::Read(_) => {
+                slot::reply(self.read(script, timeout, args).await?).map_err(BackendError::without_effect)
+            }
+            // A scheduler repeats its registration, so a failover cannot lose it for long.
+            SlotOp::Register { .. } => {
+                slot::reply(self.state.call_unacknowledged(call.link, script, timeout, args).await?)
+            }
+            _ => {
+                let answer = calls::write(&self.state, call, args).await?;
+                answer.decode(slot::reply, |reply| matches!(reply, SlotReply::Records(_)))
+            }
         }
     }
 }
@@ -588,11 +558,15 @@ impl Voter for RedisNode {
         }
         let args = || self.state.encoder.vote(request);
         let decode = |value| reply::vote(value, request);
-        self.call_checked(self.state.links.nearest(), &SCRIPTS.vote, timeout, args, decode).await
+        self.state.call_checked(self.state.links.nearest(), &SCRIPTS.vote, timeout, args, decode).await
     }
 
     async fn unvote(&self, keys: &Keys, owner: OwnerId, timeout: Duration) -> Result<bool> {
-        let value = self.call(&SCRIPTS.unvote, timeout, || request::unvote(keys, owner)).await?;
+        let args = || request::unvote(keys, owner);
+        let value = self
+            .state
+            .call_unacknowledged(self.state.links.nearest(), &SCRIPTS.unvote, timeout, args)
+            .await?;
         Ok(value.as_u64() == Some(1))
     }
 }

@@ -8,6 +8,8 @@
 //! Exclusive locks have one batch script, and semaphores and read-write locks another. For those, a name with other
 //! holders is contended only if it has a queue, or no room for the share.
 //!
+//! Acquisitions that wait for replicas have batches of their own, so that releases do not wait.
+//!
 //! In a cluster, a batch has the locks of one hash slot. If it is redirected, its callers send their operations
 //! individually, so that only the router follows redirections.
 //!
@@ -25,6 +27,8 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::oneshot;
 
+use super::acknowledge::batches;
+use super::acknowledge::calls::{self, Write};
 use super::batch_queue::{BatchResult, PendingResult, QueuedOp};
 use super::state::NodeState;
 use crate::backend::api::{BackendError, BackendErrorKind};
@@ -51,8 +55,14 @@ pub(super) fn accepts(state: &NodeState, link: Link, keys: &Keys) -> bool {
         && state.links.pick(link).is_some()
 }
 
-/// Queues an operation for the next batch, and waits for its result.
-pub(super) async fn submit(state: &NodeState, link: Link, op: BatchOp, timeout: Duration) -> BatchResult {
+/// Queues an operation for the next batch, and waits for its result. If it `waits`, that includes the replicas.
+pub(super) async fn submit(
+    state: &NodeState,
+    link: Link,
+    op: BatchOp,
+    waits: bool,
+    timeout: Duration,
+) -> BatchResult {
     let queue = state.batch_queue(link);
     let keys = op.keys.clone();
     let (result, receiver) = oneshot::channel();
@@ -63,17 +73,20 @@ pub(super) async fn submit(state: &NodeState, link: Link, op: BatchOp, timeout: 
         if state.closed.is_cancelled() {
             return Err(BackendError::closed());
         }
-        ops.push(QueuedOp { op, hash_slot: hash_slot(state, &keys), timeout, result });
+        ops.push(QueuedOp { op, hash_slot: hash_slot(state, &keys), waits, timeout, result });
         if ops.len() == 1 {
             queue.not_empty.notify_one();
         } else if ops.len() == queue.batch_size() {
             queue.full.notify_one();
         }
     }
-    let result = tokio::time::timeout(state.adapt(timeout), &mut pending.receiver)
-        .await
-        .map_err(|_| BackendError::timed_out(state.address()))?
-        .map_err(|_| BackendError { may_have_run: true, ..BackendError::closed() })??;
+    let result = tokio::time::timeout(
+        if waits { batches::time_limit(state, timeout) } else { state.adapt(timeout) },
+        &mut pending.receiver,
+    )
+    .await
+    .map_err(|_| BackendError::timed_out(state.address()))?
+    .map_err(|_| BackendError { may_have_run: true, ..BackendError::closed() })??;
     if let Batched::Skipped(_) = result {
         queue.contended.set(&keys, true);
     }
@@ -117,34 +130,39 @@ async fn send(state: &NodeState, link: Link, mut ops: Vec<QueuedOp>) {
     // Acquisitions go first. Once a release has written, a server that is out of memory would accept them too.
     ops.sort_by_key(|queued| queued.op.acquire.is_none());
     let timeout = ops.iter().map(|queued| queued.timeout).max().unwrap_or_default();
-    let Some(script) = ops.first().map(|queued| &SCRIPTS.of(queued.op.keys.kind()).batch) else { return };
+    let Some((keys, waits)) = ops.first().map(|queued| (queued.op.keys.clone(), queued.waits)) else {
+        return;
+    };
+    let write = Write { link, ..Write::new(state, &SCRIPTS.of(keys.kind()).batch, &keys, timeout) };
     let result = {
         let args = || {
             // This runs again after `NOSCRIPT`, and more callers may have cancelled by then.
             ops.retain(|queued| !queued.result.is_closed());
             state.encoder.batch(&ops.iter().map(|queued| &queued.op).collect::<Vec<_>>())
         };
-        let mut call = Box::pin(state.call_with_session(link, script, timeout, args));
+        let mut call = Box::pin(calls::send(state, write, waits, args));
         std::future::poll_fn(|context| {
             let _sending = state.batch_queue(link).sending.lock();
             call.as_mut().poll(context)
         })
         .await
     };
-    let decoded = result.and_then(|(value, session)| {
-        reply::batch(value, ops.len()).inspect_err(|error| state.close_if_shifted(&session, error))
-    });
+    let decoded = result.and_then(|answer| answer.decode_all(state, |value| reply::batch(value, ops.len())));
     let results = match decoded {
         // One forbidden key, a second slot or a redirection fails the whole batch, but not the individual calls.
         Err(error)
             if (error.kind == BackendErrorKind::Denied || error.redirect.is_some())
                 && !error.may_have_run =>
         {
-            Ok(vec![Batched::Skipped(None); ops.len()])
+            Ok((vec![Batched::Skipped(None); ops.len()], Ok(())))
         }
         results => results,
     };
     for (index, queued) in ops.into_iter().enumerate() {
-        let _ = queued.result.send(results.as_ref().map(|results| results[index]).map_err(Clone::clone));
+        let _ = queued.result.send(match &results {
+            Ok((results, Err(error))) if matches!(results[index], Batched::Applied(_)) => Err(error.clone()),
+            Ok((results, _)) => Ok(results[index]),
+            Err(error) => Err(error.clone()),
+        });
     }
 }

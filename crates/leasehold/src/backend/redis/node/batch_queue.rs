@@ -31,14 +31,16 @@ pub(super) type BatchResult = Result<Batched>;
 pub(super) struct QueuedOp {
     pub(super) op: BatchOp,
     pub(super) hash_slot: Option<usize>,
+    /// The acquisition is sent with `WAIT`.
+    pub(super) waits: bool,
     pub(super) timeout: Duration,
     pub(super) result: oneshot::Sender<BatchResult>,
 }
 
 impl QueuedOp {
     /// Returns a value that is equal for the operations that can share a script call.
-    pub(super) fn group(&self) -> (Option<usize>, bool) {
-        (self.hash_slot, self.op.keys.kind() == Kind::Lock)
+    pub(super) fn group(&self) -> (Option<usize>, bool, bool) {
+        (self.hash_slot, self.op.keys.kind() == Kind::Lock, self.waits)
     }
 }
 
@@ -55,6 +57,7 @@ pub(super) struct BatchQueue {
     pub(super) full: Notify,
     /// Held from the moment a batch's operations are selected until the batch is in fred's queue.
     pub(super) sending: Mutex<()>,
+    /// These locks are not worth batching.
     pub(super) contended: ContendedLocks,
 }
 
@@ -106,7 +109,7 @@ impl Drop for InFlight<'_> {
 /// The receiver of a queued operation's result.
 ///
 /// If it is dropped early, the operation is either in fred's queue when the drop returns, or is never sent. A later
-/// request of the same owner therefore cannot overtake it.
+/// request of the same owner therefore cannot overtake it, unless the operation is sent with `WAIT` on another connection.
 pub(super) struct PendingResult<'a> {
     pub(super) queue: &'a BatchQueue,
     pub(super) receiver: oneshot::Receiver<BatchResult>,
@@ -123,9 +126,9 @@ impl Drop for PendingResult<'_> {
 
 const HASH_BITS: u32 = 12;
 
-/// The locks that recently had a holder or waiters, and so are not worth batching.
+/// The locks that recently had a holder or waiters.
 ///
-/// Names are hashed to flags. A collision only causes an operation to be sent individually.
+/// Names are hashed to flags. A collision only makes an operation take the slower path for a contended lock.
 pub(super) struct ContendedLocks {
     hasher: BuildHasherDefault<DefaultHasher>,
     flags: Box<[AtomicBool; 1 << HASH_BITS]>,

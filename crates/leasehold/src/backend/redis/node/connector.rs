@@ -10,11 +10,12 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
+use super::acknowledge::batches;
 use super::acknowledge::latest_call::LatestCall;
 use super::acknowledge::witness::{NoWitness, Witness};
-use super::acknowledge::{batches, new_holds};
 use super::admission::{Admission, monitor};
 use super::backend::RedisNode;
+use super::batch_queue::ContendedLocks;
 use super::destination::Destinations;
 use super::host_name;
 use super::push_state::{PushState, TrackingTarget};
@@ -144,8 +145,7 @@ impl Connector {
             wants_push,
             witness,
         } = self.clone();
-        let (ack_jobs, ack_queue) = mpsc::unbounded_channel();
-        let (new_holds, new_hold_queue) = mpsc::channel(new_holds::QUEUE_CAPACITY);
+        let (ack_jobs, ack_queue) = mpsc::channel(batches::QUEUE_CAPACITY);
         let (keys_to_track, tracking_queue) = mpsc::channel(tracking::QUEUE_CAPACITY);
         let clock = background.clock();
         let state = Arc::new(NodeState {
@@ -171,12 +171,12 @@ impl Connector {
             push: PushState::new(config.push, wants_push),
             channels: ShardChannels::default(),
             ack_jobs,
-            new_holds,
             latest_call: LatestCall::default(),
             witness,
             ack_delay: Mutex::default(),
             enforces_slots: AtomicBool::new(false),
             batches: Default::default(),
+            refusals: ContendedLocks::default(),
             tracking: TrackingTarget::default(),
             keys_to_track,
             pushes: pushes.clone(),
@@ -196,7 +196,6 @@ impl Connector {
         ];
         if state.config.ack != AckPolicy::Off {
             tasks.push(background.spawn(batches::run(Arc::clone(&state), ack_queue)));
-            tasks.push(background.spawn(new_holds::run(Arc::clone(&state), new_hold_queue)));
         }
         if host_name::is_followed(&state) {
             tasks.push(background.spawn(host_name::run(Arc::clone(&state))));

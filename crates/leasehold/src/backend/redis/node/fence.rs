@@ -17,7 +17,8 @@ use futures_util::future::join;
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::timeout;
 
-use super::acknowledge::{Origin, fenced};
+use super::acknowledge::earlier::Origin;
+use super::acknowledge::job::Touch;
 use super::fence_calls::FenceCalls;
 use super::fence_link::FenceLink;
 use super::state::NodeState;
@@ -53,7 +54,9 @@ pub(crate) struct FencedCall<'a> {
     /// The mark or the counter.
     pub(crate) key: &'a [u8],
     pub(crate) arguments: &'a [Bytes],
-    /// The attempt fails if it cannot send the command by then.
+    /// The attempt fails if it has no connection by then.
+    pub(crate) connect_by: Moment,
+    /// The same for its turn behind earlier commands.
     pub(crate) send_by: Moment,
     /// The end of the user's timeout. Without one, the reply has the default timeout.
     pub(crate) deadline: Option<Moment>,
@@ -88,16 +91,35 @@ impl FenceConnection {
     /// Sends a command once, and waits until the replicas have its effect.
     pub(crate) async fn send(&self, call: FencedCall<'_>) -> Result<FencedReply> {
         let state = &self.state;
-        let admitted = state.closed.run_until_cancelled(self.admit(call.arguments, call.send_by)).await;
+        let admitted = state.closed.run_until_cancelled(self.admit(call)).await;
         let session = admitted.ok_or_else(BackendError::closed)??;
-        let origin = Origin::of_fenced_command(state, &session, call.key);
+        let of_locks = Origin::current(state);
         let reply = self.send_on(&session, call).await?;
-        if reply.as_ref().is_ok_and(call.has_effect) && !origin.is_exempt() {
-            let acknowledged =
-                Box::pin(fenced::acknowledge(state, &origin, session, call.key, call.deadline)).await;
-            // The router must not repeat the command, even if the error is a redirection.
-            acknowledged.map_err(|error| BackendError { may_have_run: true, redirect: None, ..error })?;
+        if !reply.as_ref().is_ok_and(call.has_effect) {
+            return Ok(reply);
         }
+        // Only the reply shows that the user may write to the key, and that it is a string.
+        let touch = || Touch::Key(Bytes::copy_from_slice(call.key));
+        state.latest_call.note(touch);
+        let origin = of_locks.on(&session);
+        if origin.is_exempt(state) {
+            return Ok(reply);
+        }
+        // `WAIT` on the fence's own connection would block the other fenced calls.
+        let acknowledged = Box::pin(async {
+            if origin != of_locks {
+                origin.move_links(state).await;
+            }
+            origin.acknowledge(state, &session, touch()).await
+        });
+        let limit = call.deadline.map_or(Duration::MAX, |deadline| deadline.since(state.clock.now()));
+        timeout(limit, acknowledged).await.map_err(|_| {
+            let server = state.address();
+            let message = format!(
+                "the replicas of {server} did not acknowledge in time; check them, or raise the timeout"
+            );
+            BackendError::maybe_applied(BackendErrorKind::TimedOut, message)
+        })??;
         Ok(reply)
     }
 
@@ -149,17 +171,19 @@ impl FenceConnection {
     }
 
     /// Waits for the command's credits, in order of arrival, and then for a usable session.
-    async fn admit(&self, arguments: &[Bytes], deadline: Moment) -> Result<Arc<Session>> {
+    async fn admit(&self, call: FencedCall<'_>) -> Result<Arc<Session>> {
         let _waiting = self.calls.note_waiting();
         self.link.probe_if_silent();
-        let admitted = async {
-            // No `PING` returns credits without a session, so a call that is refused must not wait for them.
-            self.link.session().await?;
-            self.take_credits(arguments).await;
-            self.link.session().await
-        };
-        let admitted = timeout(deadline.since(self.state.clock.now()), admitted).await;
-        admitted.map_err(|_| self.explain_if_late(self.link.not_sent(), deadline))?
+        // No `PING` returns credits without a session, so a call that is refused must not wait for them.
+        self.until(call.connect_by, self.link.session()).await??;
+        self.until(call.send_by, self.take_credits(call.arguments)).await?;
+        self.until(call.connect_by, self.link.session()).await?
+    }
+
+    /// Runs a step that precedes the sending of a command.
+    async fn until<T>(&self, deadline: Moment, step: impl Future<Output = T>) -> Result<T> {
+        let result = timeout(deadline.since(self.state.clock.now()), step).await;
+        result.map_err(|_| self.explain_if_late(self.link.not_sent(), deadline))
     }
 
     async fn take_credits(&self, arguments: &[Bytes]) {

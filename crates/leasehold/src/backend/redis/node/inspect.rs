@@ -25,7 +25,8 @@ pub(super) async fn describe(
     let link = state.links.nearest();
     let count = request.max_waiters.min(WAITERS_PER_CALL);
     let args = || describe::args(request.key, count, "");
-    let (mut seen, record) = describe::reply(state.call(link, &SCRIPTS.describe, timeout, args).await?)?;
+    let (mut seen, record) =
+        describe::reply(state.call_unacknowledged(link, &SCRIPTS.describe, timeout, args).await?)?;
     let key = match request.key {
         Key::Lock(keys) => keys.name().as_bytes(),
         Key::Raw(key) => key,
@@ -45,7 +46,8 @@ pub(super) async fn describe(
     for _ in 1..seen.queue_len.min(request.max_waiters as u64).div_ceil(WAITERS_PER_CALL as u64) {
         let Some(last) = seen.waiters.last().map(SeenWaiter::owner) else { break };
         let args = || describe::args(request.key, count, last);
-        let (mut page, _) = describe::reply(state.call(link, &SCRIPTS.describe, timeout, args).await?)?;
+        let (mut page, _) =
+            describe::reply(state.call_unacknowledged(link, &SCRIPTS.describe, timeout, args).await?)?;
         page.waiters.retain(|waiter| seen.waiters.iter().all(|known| known.owner != waiter.owner));
         seen.waiters.append(&mut page.waiters);
     }
@@ -54,7 +56,8 @@ pub(super) async fn describe(
 
 pub(super) async fn shared(state: &NodeState, keys: &Keys, timeout: Duration) -> Result<SeenShares> {
     let args = || request::inspect_shared(keys);
-    let value = state.call(state.links.nearest(), &SCRIPTS.inspect_shared, timeout, args).await?;
+    let value =
+        state.call_unacknowledged(state.links.nearest(), &SCRIPTS.inspect_shared, timeout, args).await?;
     complete(state, keys.name().as_bytes(), reply::inspect_shared(value, keys)?, timeout).await
 }
 

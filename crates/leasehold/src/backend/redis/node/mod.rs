@@ -12,6 +12,7 @@
 //! batch is never sent. Calls on different connections can overtake each other.
 
 pub(super) mod acknowledge;
+mod acquire;
 mod admission;
 pub(super) mod backend;
 mod batch;

@@ -28,8 +28,9 @@ pub(super) async fn observe(
             Err(error) => refused = Some((target, error)),
         }
     }
-    let value =
-        state.call(state.links.nearest(), &SCRIPTS.observe, timeout, || request::observe(locks)).await?;
+    let value = state
+        .call_unacknowledged(state.links.nearest(), &SCRIPTS.observe, timeout, || request::observe(locks))
+        .await?;
     // The keys are readable, so it is tracking itself that the server refuses.
     if let Some((target, error)) = refused {
         tracking::note_refusal(state, &target, &error);

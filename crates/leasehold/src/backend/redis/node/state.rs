@@ -13,11 +13,11 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::acknowledge::job::{Job, NewHold};
+use super::acknowledge::job::Job;
 use super::acknowledge::latest_call::LatestCall;
 use super::acknowledge::witness::Witness;
 use super::admission::{Admission, Mark, Sample};
-use super::batch_queue::BatchQueue;
+use super::batch_queue::{BatchQueue, ContendedLocks};
 use super::destination::Destinations;
 use super::process::Process;
 use super::push_state::{PushState, PushStatus, TrackingTarget};
@@ -61,11 +61,12 @@ pub(super) struct NodeState {
     pub(super) process: Mutex<Arc<Process>>,
     /// One queue per link.
     pub(super) batches: [BatchQueue; 2],
+    /// The locks whose latest reply has refused this client.
+    pub(super) refusals: ContendedLocks,
     pub(super) push: PushState,
     pub(super) channels: ShardChannels,
     /// Sends commands to the connection that waits for replicas.
-    pub(super) ack_jobs: mpsc::UnboundedSender<Job>,
-    pub(super) new_holds: mpsc::Sender<NewHold>,
+    pub(super) ack_jobs: mpsc::Sender<Job>,
     pub(super) latest_call: LatestCall,
     pub(super) witness: Arc<dyn Witness>,
     /// How long the last acknowledged batch took.
@@ -262,10 +263,10 @@ impl NodeState {
         }
     }
 
-    /// Calls a script, over `link` if that is usable.
+    /// Calls a script, over `link` if that is usable, **without waiting for replicas.** A change needs `calls::write`.
     ///
     /// `args` is called a second time only after `NOSCRIPT`, when the script has certainly not run.
-    pub(super) fn call(
+    pub(super) fn call_unacknowledged(
         &self,
         link: Link,
         script: &Script,
@@ -275,7 +276,7 @@ impl NodeState {
         self.call_with_session(link, script, limit, args).map_ok(|(value, _)| value)
     }
 
-    /// Like [`call`](Self::call), but also returns the session that has carried the reply.
+    /// Like [`call_unacknowledged`](Self::call_unacknowledged), but also returns the session that has carried the reply.
     pub(super) async fn call_with_session(
         &self,
         link: Link,
@@ -307,6 +308,19 @@ impl NodeState {
         metrics::script_call(script.name, result.is_ok());
         tracing::trace!(script = script.name, took = ?self.clock.now().since(started), ok = result.is_ok(), "script");
         Ok((result.map_err(|error| self.failed(&error))?, session))
+    }
+
+    /// Also decodes the reply, and closes the connection if it does not match the request.
+    pub(super) async fn call_checked<T>(
+        &self,
+        link: Link,
+        script: &Script,
+        timeout: Duration,
+        args: impl FnMut() -> Args + Send,
+        decode: impl FnOnce(Value) -> Result<T>,
+    ) -> Result<T> {
+        let (value, session) = self.call_with_session(link, script, timeout, args).await?;
+        decode(value).inspect_err(|error| self.close_if_shifted(&session, error))
     }
 
     /// Closes `session` if `error`, from decoding one of its replies, suggests that the reply belongs to another request.

@@ -27,6 +27,7 @@ use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TrySendError;
 use tracing::{debug, info};
 
+use super::acknowledge::job::Writes;
 use super::acknowledge::{self, batches};
 use super::push_state::PushStatus;
 use super::state::NodeState;
@@ -146,8 +147,9 @@ pub(super) async fn check_shares(
             Err(error) => note_refusal(state, &target, &error),
         }
     }
-    let value =
-        state.call(Link::Background, &SCRIPTS.check_shares, timeout, || request::renew(batch)).await?;
+    let value = state
+        .call_unacknowledged(Link::Background, &SCRIPTS.check_shares, timeout, || request::renew(batch))
+        .await?;
     reply::check_shares(value, batch.len())
 }
 
@@ -166,7 +168,7 @@ async fn read_all(state: &NodeState, target: &Identity, batches: &[Vec<Bytes>]) 
     let commands = std::iter::once(("CLIENT", enable)).chain(reads).collect();
     // `NOLOOP` applies to one connection, so this must be the one that renews.
     let replies = if acknowledge::is_required(state) == Some(true) {
-        batches::submit(state, commands, false, state.config.command_timeout).await?.replies
+        batches::submit(state, commands, Writes::Never, state.config.command_timeout).await?.replies
     } else {
         let session = state.session(Link::Background, state.config.command_timeout).await?;
         let result = session.client.send_pipeline(commands, state.command_timeout()).await;

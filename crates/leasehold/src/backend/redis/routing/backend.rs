@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use futures_util::TryFutureExt as _;
 use futures_util::future::join_all;
 use tokio::sync::Semaphore;
 
@@ -22,7 +21,6 @@ use crate::backend::api::{
     Admit, Capabilities, Describe, Key, Page, Position, Priority, RequestStop, ScanStep, SlotReply,
     SlotRequest,
 };
-use crate::backend::redis::node::acknowledge::Origin;
 use crate::backend::redis::node::backend::RedisNode;
 use crate::base::{Keys, Kind, Moment};
 use crate::types::{Ack, Inspection, Seen, SeenShares};
@@ -40,7 +38,7 @@ pub(crate) struct Router {
 
 /// Reports a call that may write to a lock when the call ends, however it ends. The server's tracking skips the writes
 /// of the tracking connection, and then forgets the key.
-pub(super) struct ReportWrite<'a>(pub(super) &'a Router, pub(super) &'a Keys);
+struct ReportWrite<'a>(&'a Router, &'a Keys);
 
 impl Drop for ReportWrite<'_> {
     fn drop(&mut self) {
@@ -61,19 +59,6 @@ impl Router {
         route(&self.routes, keys.name().as_bytes(), timeout, Migration::Wait, move |node, _| call(node))
     }
 
-    /// Runs a call that can create holds, and also returns where it has run.
-    fn call_for_holds<'a, T: 'a, F: Future<Output = Result<T>> + 'a>(
-        &'a self,
-        keys: &'a Keys,
-        timeout: Duration,
-        call: impl Fn(Arc<RedisNode>) -> F + 'a,
-    ) -> impl Future<Output = Result<(T, Origin)>> + 'a {
-        self.call(keys, timeout, move |node| {
-            let origin = node.origin(keys);
-            call(node).map_ok(|reply| (reply, origin))
-        })
-    }
-
     /// Returns the node that stores a lock, if it is known and open.
     fn opened(&self, keys: &Keys) -> Option<Arc<RedisNode>> {
         self.routes.map.borrow().owner(keys)?.opened().cloned()
@@ -87,32 +72,11 @@ impl Drop for Router {
     }
 }
 
-/// Returns the token, the remaining lease and the number of an acquisition that was to be acknowledged.
-fn still_held(ownership: Ownership) -> Result<(u64, Duration, Option<u16>)> {
-    let Ownership::Held { token, remaining, number } = ownership else {
-        let message = "the hold ended before the replicas acknowledged it; try again";
-        // The replicas are not late, so a call that does not wait may also try again, usually on a new primary.
-        return Err(BackendError::maybe_applied(BackendErrorKind::Unavailable, message));
-    };
-    Ok((token, remaining, number))
-}
-
 #[async_trait]
 impl Backend for Router {
     async fn acquire(&self, request: Acquire<'_>, timeout: Duration) -> Result<Reply<AcquireReply>> {
         let _report = ReportWrite(self, request.keys);
-        let call = |node: Arc<RedisNode>| async move { node.acquire(request, timeout).await };
-        let (mut reply, origin) = self.call_for_holds(request.keys, timeout, call).await?;
-        // A grant is acknowledged with its claim, and the server stores nothing for a waiter at a latch or barrier.
-        if request.share.is_hold()
-            && matches!(reply.body, AcquireReply::Held { unclaimed: false, .. })
-            && let Some(ownership) =
-                self.acknowledge(&mut reply, &origin, (request.keys, request.owner), timeout).await?
-        {
-            let (token, remaining, number) = still_held(ownership)?;
-            reply.body = AcquireReply::Held { token, remaining, unclaimed: false, number };
-        }
-        Ok(reply)
+        self.call(request.keys, timeout, |node| async move { node.acquire(request, timeout).await }).await
     }
 
     async fn claim(&self, request: Claim<'_>, timeout: Timeout) -> Result<Reply<Ownership>> {
@@ -153,20 +117,7 @@ impl Backend for Router {
 
     async fn raise_token(&self, request: RaiseToken<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
         let _report = ReportWrite(self, request.keys);
-        let call = |node: Arc<RedisNode>| async move { node.raise_token(request, timeout).await };
-        let (mut reply, origin) = self.call_for_holds(request.keys, timeout, call).await?;
-        if matches!(reply.body, Ownership::Held { .. })
-            && let Some(ownership) =
-                self.acknowledge(&mut reply, &origin, (request.keys, request.owner), timeout).await?
-        {
-            if matches!(ownership, Ownership::Held { token, .. } if token <= request.above) {
-                let message =
-                    "a failover dropped the new token before the replicas acknowledged it; try again";
-                return Err(BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message));
-            }
-            reply.body = ownership;
-        }
-        Ok(reply)
+        self.call(request.keys, timeout, |node| async move { node.raise_token(request, timeout).await }).await
     }
 
     async fn inspect(&self, keys: &Keys, timeout: Duration) -> Result<Seen> {
@@ -333,30 +284,13 @@ impl ExtendedOps for Router {
         let Some(&(first, _)) = request.locks.first() else { return Err(BackendError::unsupported()) };
         let request = &request;
         let _reports: Vec<_> = request.locks.iter().map(|&(keys, _)| ReportWrite(self, keys)).collect();
-        let call = |node: Arc<RedisNode>| async move { node.acquire_all(request.clone(), timeout).await };
-        let (mut reply, origin) = self.call_for_holds(first, timeout, call).await?;
-        if matches!(reply.body, AcquireAllReply::Held(_))
-            && !origin.is_exempt()
-            && let Some(ownerships) =
-                self.acknowledge_all(&mut reply, &origin, &request.locks, timeout).await?
-        {
-            let hold = |ownership| still_held(ownership).map(|(token, remaining, _)| (token, remaining));
-            reply.body = AcquireAllReply::Held(ownerships.into_iter().map(hold).collect::<Result<_>>()?);
-        }
-        Ok(reply)
+        self.call(first, timeout, |node| async move { node.acquire_all(request.clone(), timeout).await })
+            .await
     }
 
     async fn adopt(&self, request: Adopt<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
         let _report = ReportWrite(self, request.keys);
-        let call = |node: Arc<RedisNode>| async move { node.adopt(request, timeout).await };
-        let (mut reply, origin) = self.call_for_holds(request.keys, timeout, call).await?;
-        if matches!(reply.body, Ownership::Held { .. })
-            && let Some(ownership) =
-                self.acknowledge(&mut reply, &origin, (request.keys, request.owner), timeout).await?
-        {
-            reply.body = ownership;
-        }
-        Ok(reply)
+        self.call(request.keys, timeout, |node| async move { node.adopt(request, timeout).await }).await
     }
 
     async fn proclaim(&self, request: Proclaim<'_>, timeout: Duration) -> Result<Reply<Ownership>> {

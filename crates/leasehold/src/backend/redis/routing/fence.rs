@@ -17,7 +17,7 @@ use crate::backend::redis::node::fence::{FencedCall, FencedReply};
 /// How long a call without a timeout of its own waits for a primary. That outlasts a failover with default settings.
 const MAX_WAIT: Duration = Duration::from_secs(60);
 
-/// How long one attempt waits until it can send the command.
+/// How long one attempt waits for a connection.
 const ATTEMPT: Duration = Duration::from_secs(1);
 
 impl Router {
@@ -39,9 +39,12 @@ impl Router {
         let mut failures = 0_u32;
         loop {
             let started = connector.now();
-            let send_by = give_up_at.min(started + ATTEMPT);
-            let result =
-                self.attempt(FencedCall { command, key, arguments, send_by, deadline, has_effect }).await;
+            let connect_by = give_up_at.min(started + ATTEMPT);
+            // A large write on a slow link must keep its turn.
+            let send_by = if place.is_some() { give_up_at } else { connect_by };
+            let result = self
+                .attempt(FencedCall { command, key, arguments, connect_by, send_by, deadline, has_effect })
+                .await;
             if !lacks_primary(&result) {
                 return result;
             }
@@ -64,7 +67,7 @@ impl Router {
             let reply = node.fence(|task| connector.spawn_on_same_link(task)).send(call).await?;
             self.redirection(&reply).map_or(Ok(reply), Err)
         };
-        route(&self.routes, call.key, Limit::Deadline(call.send_by), Migration::Wait, send).await
+        route(&self.routes, call.key, Limit::Deadline(call.connect_by), Migration::Wait, send).await
     }
 
     /// Returns the error that makes the router follow a redirection. The caller gets every other reply unchanged.

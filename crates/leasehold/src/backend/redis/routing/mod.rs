@@ -13,7 +13,6 @@
 //! The router follows a failover without checking the new primary's role. Every reply about ownership follows a write,
 //! which a replica refuses. Servers are tested only when the epoch of a Sentinel's report is in doubt.
 
-mod acknowledge;
 mod backend;
 mod cluster;
 mod connect;

@@ -51,7 +51,9 @@ pub(crate) async fn pass(
         while let WaitEnd::Won(win) =
             wait_in_queue(&mut acquisition, progress.as_deref_mut(), &mut retry).await?
         {
-            if Box::pin(confirm_pass(&mut acquisition, started, &mut retry)).await? {
+            if needs_acknowledged_reply(&acquisition, &win) {
+                context.table().waitlist.doubt_pass(acquisition.owner.count);
+            } else if Box::pin(confirm_pass(&mut acquisition, started, &mut retry)).await? {
                 return finish(&acquisition, win).await;
             }
         }
@@ -68,6 +70,15 @@ pub(crate) async fn pass(
         return result.unwrap_or_else(|| Err(acquisition.no_reply_error()));
     }
     acquisition.result_of_limited_call(result)
+}
+
+/// Returns `true` if a barrier's party must repeat its request, whose reply waits for the replicas. A grant does not, so a
+/// failover could undo it, and the barrier would then count the party towards two groups.
+fn needs_acknowledged_reply(acquisition: &Acquisition<'_>, win: &Win) -> bool {
+    let keys = &acquisition.spec.keys;
+    let (Kind::Barrier, Win::Granted(grant)) = (keys.kind(), win) else { return false };
+    let shard = acquisition.context.backend.status(keys);
+    !shard.needs_no_ack || grant.start() < shard.run_id_since
 }
 
 /// Returns whether a caller that has passed may return. Otherwise it queues again as a new owner.
@@ -119,6 +130,9 @@ async fn pass_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired<()>, Err
     loop {
         acquisition.send(purpose).await;
         match acquisition.stage()? {
+            Stage::Ready(Ok(WaitEnd::Won(win))) if needs_acknowledged_reply(acquisition, &win) => {
+                context.table().waitlist.doubt_pass(acquisition.owner.count);
+            }
             Stage::Ready(Ok(WaitEnd::Won(win))) => return finish(acquisition, win).await,
             // The reply did not let the caller pass.
             Stage::Waiting

@@ -378,6 +378,12 @@ impl Waitlist {
     pub(crate) fn resume(&mut self, owner: u64) {
         self.set_stage(owner, Stage::Waiting);
     }
+
+    /// Returns a party that has got a grant to `Waiting`. If a failover has undone that grant, it accepts another one.
+    pub(crate) fn doubt_pass(&mut self, owner: u64) {
+        self.owners.entry(owner).and_modify(|pending| pending.granted_token = None);
+        self.resume(owner);
+    }
 }
 
 /// Warning of a long wait.

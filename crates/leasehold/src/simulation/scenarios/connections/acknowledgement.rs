@@ -75,7 +75,7 @@ fn grants_that_the_replica_does_not_acknowledge_make_no_lock_hot() {
 #[test]
 fn a_waiter_warns_if_its_lease_is_too_short_for_the_distance() {
     Fixture::run(Sentinel, async |f| {
-        f.world.network().distances.push((f.process.host, ms(125)));
+        f.world.network().distances.push((f.process.host, ms(260)));
         let (_client, lock) = connect(&f, SECOND).await;
         assert_pending(LEASE, lock.renewed(SECOND).unwrap().acquire()).await;
         assert_eq!(Trace::current().count("use a longer lease"), 1);

@@ -94,6 +94,16 @@ impl Deployment {
         }
     }
 
+    /// Kills the primary of a shard behind one address, and promotes its replica at once. Changes in transit are lost.
+    pub(in crate::simulation) fn crash_and_promote(&mut self, shard: usize) {
+        let old = self.shards[shard].primary;
+        let new = self.replica_of(shard);
+        self.world.network().kill(old);
+        self.world.network().set_primary(new, None);
+        self.shards[shard] = Shard { primary: new, replica: Some(old) };
+        self.swap_addresses(old, new);
+    }
+
     /// Plays a failover up to the promotion of `new`.
     async fn lose_primary(&mut self, old: usize, new: usize, sentinel: Option<usize>, how: Failover) {
         match how {

@@ -1,8 +1,6 @@
 //! Sends the calls that wait for replicas.
 //!
-//! Claims and renewals use a [connection of their own](super::connection), in batches with one `WAIT` at the end. Both
-//! scripts write whenever they succeed. Replication is ordered, so an acknowledged renewal also proves that the replicas
-//! have the acquisition before it.
+//! They use a [connection of their own](super::connection), one batch at a time, with one `WAIT` at the end of each.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +11,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use super::connection::{AckConnection, Acknowledged, read_wait, wait_command};
-use super::job::{Job, Replies, merge};
+use super::job::{Job, Replies, Writes, merge_probes};
 use super::wait::{History, LONGEST_WAIT, Wait};
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
 use crate::backend::redis::conn::Link;
@@ -24,31 +22,32 @@ use crate::types::Ack;
 /// The most jobs in one batch, which bounds the time until its replies arrive.
 const MAX_JOBS: usize = 4_096;
 
+/// The most jobs that wait for their batch. Further callers wait for room.
+pub(crate) const QUEUE_CAPACITY: usize = MAX_JOBS * 4;
+
 /// Sends `commands` with the next batch. If the future is dropped before that batch begins, they are not sent.
 pub(crate) async fn submit(
     state: &NodeState,
     commands: Vec<Command>,
-    writes: bool,
+    writes: Writes,
     limit: Duration,
 ) -> Result<Replies> {
     let (result, receiver) = oneshot::channel();
-    state
-        .ack_jobs
-        .send(Job { commands, writes, callers: vec![result] })
-        .map_err(|_| BackendError::closed())?;
-    timeout(time_limit(state, limit), receiver)
-        .await
-        .map_err(|_| BackendError::timed_out(state.address()))?
-        .map_err(|_| BackendError { may_have_run: true, ..BackendError::closed() })?
+    let job = Job { commands, writes, callers: vec![result] };
+    let replies = async {
+        state.ack_jobs.send(job).await.map_err(|_| BackendError::closed())?;
+        receiver.await.map_err(|_| BackendError { may_have_run: true, ..BackendError::closed() })?
+    };
+    timeout(time_limit(state, limit), replies).await.map_err(|_| BackendError::timed_out(state.address()))?
 }
 
 /// Adds the waits for the replicas to `limit`. A job may have to wait for the previous batch first.
-pub(super) fn time_limit(state: &NodeState, limit: Duration) -> Duration {
+pub(crate) fn time_limit(state: &NodeState, limit: Duration) -> Duration {
     state.adapt(limit) + state.config.ack.fixed().map_or(LONGEST_WAIT, Ack::limit) * 2
 }
 
 /// Sends one batch after another, until the node is closed.
-pub(crate) async fn run(state: Arc<NodeState>, mut queue: mpsc::UnboundedReceiver<Job>) {
+pub(crate) async fn run(state: Arc<NodeState>, mut queue: mpsc::Receiver<Job>) {
     let work = async {
         let mut open = None;
         let mut jobs = Vec::new();
@@ -99,34 +98,72 @@ async fn send_batch(
     history: &mut History,
 ) -> Result<()> {
     jobs.retain(|job| !job.callers.iter().all(oneshot::Sender::is_closed));
-    merge(jobs);
+    merge_probes(jobs);
     let counts: Vec<_> = jobs.iter().map(|job| job.commands.len()).collect();
-    let writes = jobs.iter().any(|job| job.writes);
-    let mut commands: Vec<_> = jobs.iter_mut().flat_map(|job| job.commands.drain(..)).collect();
+    let writes = jobs.iter().any(|job| !matches!(job.writes, Writes::Never));
+    let commands: Vec<_> = jobs.iter_mut().flat_map(|job| job.commands.drain(..)).collect();
 
     let fixed = state.config.ack.fixed();
-    let counted = if writes && fixed.is_none() { Wait::begin(state, connection).await? } else { None };
-    let ack = fixed.filter(|_| writes).or(counted.as_ref().map(Wait::first_step));
-    if let Some(ack) = ack {
-        commands.extend(connection.write_before_wait(state));
-        commands.push(wait_command(ack));
+    let counted = if writes && fixed.is_none() { Wait::begin(state).await? } else { None };
+    if !connection.is_current(state) {
+        // The links have moved during the wait for the count, which is that of their new process.
+        return Err(state.errors.disconnected());
     }
     let sent = state.clock.now();
-    let mut replies = connection.send(state, commands, ack.map_or(Duration::ZERO, Ack::limit)).await?;
-    let acknowledged = match (ack.zip(replies.pop_if(|_| ack.is_some())), counted) {
-        (None, _) => Ok(()),
-        (Some((_, reply)), Some(wait)) => wait.finish(connection, reply, history).await,
-        (Some((ack, reply)), None) => {
-            check(state, ack, &reply).inspect(|()| *state.ack_delay.lock() = state.clock.now().since(sent))
-        }
-    };
+    let (replies, touched, acknowledged) =
+        match fixed.filter(|_| writes).or(counted.as_ref().map(Wait::first_step)) {
+            None => (connection.send(state, commands, Duration::ZERO).await?, Ok(()), Ok(())),
+            Some(ack) => {
+                let Waited { replies, touched, wait_reply } =
+                    send_with_wait(state, connection, commands, jobs, ack).await?;
+                let acknowledged = match counted {
+                    Some(wait) => wait.finish(connection, wait_reply, history).await,
+                    None => check(state, ack, &wait_reply)
+                        .inspect(|()| *state.ack_delay.lock() = state.clock.now().since(sent)),
+                };
+                (replies, touched, acknowledged)
+            }
+        };
 
     let mut replies = replies.into_iter();
     for (job, count) in jobs.drain(..).zip(counts) {
         let replies = replies.by_ref().take(count).collect();
-        job.answer(Ok(Replies { replies, run_id: connection.run_id, acknowledged: acknowledged.clone() }));
+        let acknowledged =
+            acknowledged.clone().and_then(|()| job.touch().map_or(Ok(()), |_| touched.clone()));
+        job.answer(Ok(Replies { replies, run_id: connection.run_id, acknowledged }));
     }
     Ok(())
+}
+
+struct Waited {
+    replies: Vec<Result<Value, Error>>,
+    /// Whether a touch has preceded `WAIT`.
+    touched: Result<()>,
+    wait_reply: Result<Value, Error>,
+}
+
+/// Sends `commands`, the touch of one of `jobs` if they need one, and `WAIT`.
+async fn send_with_wait(
+    state: &NodeState,
+    connection: &mut AckConnection,
+    mut commands: Vec<Command>,
+    jobs: &[Job],
+    ack: Ack,
+) -> Result<Waited> {
+    let count = commands.len();
+    let touches = || jobs.iter().filter_map(Job::touch);
+    commands.extend(connection.write_before_wait(state, touches().next()));
+    commands.push(wait_command(ack));
+    let mut replies = connection.send(state, commands, ack.limit()).await?;
+    let mut last = replies.split_off(count.min(replies.len()));
+    if touches().next().is_some() && last.first().is_some_and(Result::is_err) && connection.is_reusable {
+        // The server may lack the script, or the error may concern only that job's key.
+        let commands = touches().map(|touch| touch.command(true)).chain([wait_command(ack)]).collect();
+        last = connection.send(state, commands, ack.limit()).await?;
+    }
+    let wait_reply = last.pop().ok_or_else(|| BackendError::unexpected_reply("WAIT"))?;
+    let touched = last.into_iter().reduce(Result::or).map_or(Ok(()), |reply| reply.map(drop));
+    Ok(Waited { replies, touched: touched.map_err(|error| state.failed(&error).after_write()), wait_reply })
 }
 
 /// Fails if the server does not offer the command that `ack` needs.

@@ -1,56 +1,97 @@
-//! The calls that wait for replicas. Claims and renewals also follow a key into a slot migration.
+//! Sends a script together with its `WAIT`. Every script that reports a change uses [`write`], unless it is exempt.
+//!
+//! Claims and renewals also follow a key into a slot migration.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use fred::types::Value;
 
+use super::job::{Touch, Writes};
 use super::{Lookup, batches, decide};
-use crate::backend::api::{
-    BackendError, Change, ChangeReply, Ownership, Renew, Reply, Result, SlotReply, SlotRequest, Timeout,
-};
-use crate::backend::redis::codec::{Args, reply, request, slot};
+use crate::backend::api::{BackendError, Ownership, Renew, Reply, Result, Timeout};
+use crate::backend::redis::codec::{Args, reply, request};
 use crate::backend::redis::conn::{Link, Session};
 use crate::backend::redis::node::state::NodeState;
 use crate::backend::redis::node::tracking;
 use crate::backend::redis::scripts::{SCRIPTS, Script};
 use crate::base::{Keys, Kind, metrics};
 
-/// How a call is sent. It is decided once, because the count of replicas can change during the call.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Path {
-    Direct(Link),
-    Acknowledged,
+/// A call of a script that writes.
+#[derive(Clone, Copy)]
+pub(crate) struct Write<'a> {
+    pub(crate) script: &'a Script,
+    pub(crate) keys: &'a Keys,
+    pub(crate) limit: Timeout,
+    /// The connection, if no replica has to acknowledge the call.
+    pub(crate) link: Link,
+    pub(crate) lookup: Lookup,
+    /// Each success of the script is a write, even if the request is repeated. It then needs no touch.
+    pub(crate) always_writes: bool,
 }
 
-impl Path {
-    async fn choose(state: &NodeState, keys: &Keys, link: Link, limit: Timeout) -> Result<Self> {
-        let waits = decide(state, keys, link, limit.overdue_after).await?;
-        Ok(if waits { Self::Acknowledged } else { Self::Direct(link) })
+impl<'a> Write<'a> {
+    pub(crate) fn new(
+        state: &NodeState,
+        script: &'a Script,
+        keys: &'a Keys,
+        limit: impl Into<Timeout>,
+    ) -> Self {
+        let link = state.links.nearest();
+        Self { script, keys, limit: limit.into(), link, lookup: Lookup::Normal, always_writes: false }
     }
 }
 
-/// The result of [`call`].
-struct Answer {
+/// A script's reply, which reports a change only if the replicas have it.
+pub(crate) struct Answer {
     value: Value,
-    /// Whether the replicas that the client requires have the script's writes.
     acknowledged: Result<()>,
     /// The connection that has carried the reply, unless the call was a part of a pipeline.
     session: Option<Arc<Session>>,
 }
 
-/// Runs a script that writes to a hold, such as a claim, and replies with its ownership.
+impl Answer {
+    /// Decodes the reply. Fails if it `reports_change`, and the replicas have not acknowledged that.
+    pub(crate) fn decode<T>(
+        self,
+        decode: impl FnOnce(Value) -> Result<T>,
+        reports_change: impl FnOnce(&T) -> bool,
+    ) -> Result<T> {
+        let reply = decode(self.value)?;
+        if reports_change(&reply) { self.acknowledged.map(|()| reply) } else { Ok(reply) }
+    }
+
+    /// Decodes a reply with several results, and also returns whether the replicas have acknowledged them.
+    pub(crate) fn decode_all<T>(
+        self,
+        state: &NodeState,
+        decode: impl FnOnce(Value) -> Result<T>,
+    ) -> Result<(T, Result<()>)> {
+        // A pipeline needs no such check, because it times out if a reply is missing.
+        let close_if_shifted =
+            |error: &_| self.session.iter().for_each(|it| state.close_if_shifted(it, error));
+        Ok((decode(self.value).inspect_err(close_if_shifted)?, self.acknowledged))
+    }
+}
+
+/// Calls a script, and waits for the replicas that the client requires.
+pub(crate) async fn write(
+    state: &NodeState,
+    call: Write<'_>,
+    args: impl FnMut() -> Args + Send,
+) -> Result<Answer> {
+    let waits = decide(state, call.keys, call.link, call.limit.overdue_after).await?;
+    send(state, call, waits, args).await
+}
+
+/// Does the same for a script that writes to a hold, such as a claim, and replies with its ownership.
 pub(crate) async fn write_hold(
     state: &NodeState,
-    (script, keys): (&Script, &Keys),
-    timeout: Timeout,
-    lookup: Lookup,
+    call: Write<'_>,
     args: impl FnMut() -> Args + Send,
 ) -> Result<Reply<Ownership>> {
-    let path = Path::choose(state, keys, state.links.nearest(), timeout).await?;
-    let Answer { value, acknowledged, .. } = call(state, path, script, timeout, lookup, args).await?;
-    let reply = reply::ownership(value)?;
-    require(&acknowledged, reply.body).map(|_| reply)
+    let answer = write(state, Write { always_writes: true, ..call }, args).await?;
+    answer.decode(reply::ownership, |reply| is_held(&reply.body))
 }
 
 pub(crate) async fn renew(
@@ -60,105 +101,47 @@ pub(crate) async fn renew(
     lookup: Lookup,
 ) -> Result<Vec<Result<Ownership>>> {
     let Some(first) = batch.first() else { return Ok(Vec::new()) };
-    let script = &SCRIPTS.of(first.keys.kind()).renew;
     let updates_order = first.keys.kind() == Kind::NumberedPermits && lookup == Lookup::Normal;
     let args = || if updates_order { request::renew_numbered(batch) } else { request::renew(batch) };
+    let call = Write::new(state, &SCRIPTS.of(first.keys.kind()).renew, &first.keys, timeout);
     // Uses the connection that tracks the keys, so that the server does not report the renewal as a change.
-    let path = Path::choose(state, &first.keys, Link::Background, timeout).await?;
-    let Answer { value, acknowledged, session } = call(state, path, script, timeout, lookup, args).await?;
-    for request in reply::stop_requests(&value, batch) {
+    let answer =
+        write(state, Write { link: Link::Background, lookup, always_writes: true, ..call }, args).await?;
+    for request in reply::stop_requests(&answer.value, batch) {
         state.pushes.notify(request);
     }
-    let results = reply::renew(value, batch, |error| state.caught(error)).inspect_err(|error| {
-        // The background connection can be busy with renewals alone.
-        if let Some(session) = &session {
-            state.close_if_shifted(session, error);
-        }
-    })?;
+    let (results, acknowledged) =
+        answer.decode_all(state, |value| reply::renew(value, batch, |error| state.caught(error)))?;
     if lookup != Lookup::Target {
         tracking::track(state, batch, &results);
     }
-    Ok(results.into_iter().map(|result| require(&acknowledged, result?)).collect())
+    // A loss needs no acknowledgement.
+    let require = |ownership| {
+        if is_held(&ownership) { acknowledged.clone().map(|()| ownership) } else { Ok(ownership) }
+    };
+    Ok(results.into_iter().map(|result| result.and_then(require)).collect())
 }
 
-/// Enlarges a share, and waits for the replicas.
-///
-/// A later renewal could not acknowledge it, because a new primary may have the hold with its old share. The change
-/// therefore runs on the same connection as `WAIT`. A repeated change writes nothing, so a renewal follows it.
-pub(crate) async fn upgrade(
-    state: &NodeState,
-    request: Change<'_>,
-    limit: Duration,
-) -> Result<Reply<ChangeReply>> {
-    let renewal = [Renew::without_extension(request.keys, request.owner)];
-    let commands = vec![
-        state.encoder.change(&request).into_command(&SCRIPTS.change, true),
-        request::renew(&renewal).into_command(&SCRIPTS.of(request.keys.kind()).renew, true),
-    ];
-    let sent = batches::submit(state, commands, true, limit).await?;
-    let [changed, renewed] =
-        <[_; 2]>::try_from(sent.replies).map_err(|_| BackendError::unexpected_reply("change"))?;
-    metrics::script_call(SCRIPTS.change.name, changed.is_ok());
-    let mut reply = reply::change(changed.map_err(|error| state.failed(&error))?, request.keys)?;
-    if matches!(reply.body, ChangeReply::Applied(_)) {
-        let renewed = renewed.map_err(|error| BackendError { may_have_run: true, ..state.failed(&error) })?;
-        let ownership = reply::renew(renewed, &renewal, BackendError::unexpected_reply)?.pop().transpose()?;
-        match ownership {
-            Some(Ownership::Held { .. }) => sent.acknowledged?,
-            _ => reply.body = ChangeReply::NotHeld,
-        }
-    }
-    Ok(reply)
-}
-
-/// Counts an attempt or closes a slot. A later renewal could not acknowledge the record, because a new primary may have
-/// the hold without it.
-pub(crate) async fn slot(
-    state: &NodeState,
-    request: SlotRequest<'_>,
-    timeout: Duration,
-) -> Result<SlotReply> {
-    let script = slot::script(request.op);
-    let args = || slot::args(&request);
-    let path = Path::choose(state, request.keys, state.links.nearest(), timeout.into()).await?;
-    let Answer { value, acknowledged, .. } =
-        call(state, path, script, timeout.into(), Lookup::Normal, args).await?;
-    let reply = slot::reply(value)?;
-    if matches!(reply, SlotReply::Records(_)) {
-        acknowledged?;
-    }
-    Ok(reply)
-}
-
-/// Fails if the server would refuse a write. With acknowledgement, success also shows that the replicas have every
-/// earlier write of this server.
+/// Fails if the server would refuse a write, or the replicas would not acknowledge one.
 pub(crate) async fn probe(state: &NodeState, keys: &Keys, timeout: Duration) -> Result<()> {
-    let path = Path::choose(state, keys, state.links.nearest(), timeout.into()).await?;
-    let args = || request::probe(keys, path == Path::Acknowledged);
-    call(state, path, &SCRIPTS.probe, timeout.into(), Lookup::Normal, args).await?.acknowledged
+    let call = Write { always_writes: true, ..Write::new(state, &SCRIPTS.probe, keys, timeout) };
+    let waits = decide(state, keys, call.link, timeout).await?;
+    send(state, call, waits, || request::probe(keys, waits)).await?.acknowledged
 }
 
-/// A hold counts only if it was acknowledged. A loss needs no acknowledgement.
-fn require(acknowledged: &Result<()>, ownership: Ownership) -> Result<Ownership> {
-    match (ownership, acknowledged) {
-        (Ownership::Held { .. }, Err(error)) => Err(error.clone()),
-        _ => Ok(ownership),
-    }
+fn is_held(ownership: &Ownership) -> bool {
+    matches!(ownership, Ownership::Held { .. })
 }
 
-/// Calls a script, and waits for the replicas that the client requires.
-async fn call(
+/// Calls a script, with `WAIT` if it `waits`. The caller decides that once, because the count can change during the call.
+pub(crate) async fn send(
     state: &NodeState,
-    path: Path,
-    script: &Script,
-    limit: Timeout,
-    lookup: Lookup,
+    Write { script, keys, limit, link, lookup, always_writes }: Write<'_>,
+    waits: bool,
     mut args: impl FnMut() -> Args + Send,
 ) -> Result<Answer> {
     let needs_asking = lookup == Lookup::Target;
-    if let Path::Direct(link) = path
-        && !needs_asking
-    {
+    if !waits && !needs_asking {
         let (value, session) = state.call_with_session(link, script, limit, args).await?;
         return Ok(Answer { value, acknowledged: Ok(()), session: Some(session) });
     }
@@ -167,13 +150,16 @@ async fn call(
     loop {
         let mut commands = Vec::from_iter(needs_asking.then(|| ("ASKING", Vec::new())));
         commands.push(args().into_command(script, with_source));
-        let (mut replies, acknowledged) = if let Path::Direct(link) = path {
+        let (mut replies, acknowledged) = if waits {
+            let writes =
+                if always_writes { Writes::Always } else { Writes::Maybe(Touch::Lock(keys.clone())) };
+            let sent =
+                Box::pin(batches::submit(state, commands, writes, limit.overdue_after + limit.grace)).await?;
+            (sent.replies, sent.acknowledged)
+        } else {
             let session = Box::pin(state.session(link, limit.overdue_after)).await?;
             let sent = session.client.send_pipeline(commands, state.adapt(limit.overdue_after)).await;
             (sent.map_err(|error| state.failed(&error))?, Ok(()))
-        } else {
-            let sent = batches::submit(state, commands, true, limit.overdue_after + limit.grace).await?;
-            (sent.replies, sent.acknowledged)
         };
         let result = replies.pop().ok_or_else(|| BackendError::unexpected_reply(script.name))?;
         if !with_source && result.as_ref().is_err_and(|error| error.details().starts_with("NOSCRIPT")) {

@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
+use tokio::time::timeout;
 
+use super::job::Touch;
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_demotion, is_reply};
 use crate::backend::redis::conn::connection::{info_field, to_bytes};
@@ -30,6 +32,8 @@ pub(crate) struct AckConnection {
     /// The process of the links when the connection opened.
     process: Arc<Process>,
     is_kvrocks: bool,
+    /// The connection has carried the source of `touch.lua`.
+    has_sent_touch: bool,
     /// The latest pipeline has had all its replies, and none of them rules out another.
     pub(super) is_reusable: bool,
 }
@@ -46,8 +50,10 @@ impl AckConnection {
         let mut endpoint = state.endpoint.clone();
         for _ in 0..MAX_OPENS {
             let mut opened = Self::open(state, &endpoint).await?;
-            if opened.run_id == state.links.run_id() || !opened.reaches_replica(state).await? {
+            if opened.run_id == state.links.run_id() {
                 return Ok(opened);
+            } else if !opened.reaches_replica(state).await? {
+                return opened.once_links_follow(state).await;
             }
             // A host name may keep giving the replica's address first. Behind a load balancer, only another attempt helps.
             endpoint = address.map_or(endpoint, |address| state.endpoint.pinned(address));
@@ -65,8 +71,23 @@ impl AckConnection {
             run_id: handshake.run_id,
             process: state.process(),
             is_kvrocks: info_field(&handshake.info, "kvrocks_version:").is_some(),
+            has_sent_touch: false,
             is_reusable: true,
         })
+    }
+
+    /// Moves the links to the new primary that this connection has reached. Only their process has a count and a pause.
+    async fn once_links_follow(self, state: &NodeState) -> Result<Self> {
+        if !self.is_current(state) {
+            state.links.note_demotion();
+        }
+        let followed = state.links.wait_for(|| self.is_current(state).then_some(()));
+        timeout(state.command_timeout(), followed).await.map_err(|_| {
+            let message =
+                format!("connections to {} reach different primaries; check its address", state.address());
+            BackendError::not_applied(BackendErrorKind::Unavailable, message)
+        })?;
+        Ok(self)
     }
 
     async fn reaches_replica(&mut self, state: &NodeState) -> Result<bool> {
@@ -86,12 +107,13 @@ impl AckConnection {
             && (self.run_id == state.links.run_id() || is_same_proxy)
     }
 
-    /// Returns a write that must precede `WAIT`, if the server needs one.
-    ///
-    /// Kvrocks asks its replicas for an acknowledgement only when it sends them a write. It also skips a write that
-    /// changes nothing, such as that of a renewal without an extension.
-    pub(super) fn write_before_wait(&self, state: &NodeState) -> Option<Command> {
-        self.is_kvrocks.then(|| state.latest_call.touch())?
+    /// Returns the write that precedes `WAIT`, if a job has asked for a `touch` or the server needs one.
+    pub(super) fn write_before_wait(&mut self, state: &NodeState, touch: Option<&Touch>) -> Option<Command> {
+        // Kvrocks asks its replicas for an acknowledgement only when it sends them a write. It also skips a write that
+        // changes nothing, such as that of a renewal without an extension.
+        let Some(touch) = touch else { return self.is_kvrocks.then(|| state.latest_call.touch())? };
+        // A `NOSCRIPT` reply would cost a second wait for the replicas.
+        Some(touch.command(!std::mem::replace(&mut self.has_sent_touch, true)))
     }
 
     /// Sends a pipeline whose `WAIT` may block for `wait`. After an error, the connection must not be used again.

@@ -2,31 +2,61 @@
 
 use std::collections::BTreeMap;
 
+use fred::bytes::Bytes;
 use fred::error::Error;
 use fred::types::Value;
 use tokio::sync::oneshot;
 
-use crate::backend::api::{Ownership, Renew, Result};
+use crate::backend::api::Result;
+use crate::backend::redis::codec::request;
 use crate::backend::redis::conn::transport::Command;
-use crate::backend::redis::scripts::{SCRIPTS, Script};
+use crate::backend::redis::scripts::SCRIPTS;
+use crate::base::Keys;
 use crate::lease::RunId;
-
-/// A new hold whose caller waits until the replicas have it.
-pub(crate) struct NewHold {
-    pub(super) hold: Renew,
-    pub(super) caller: oneshot::Sender<Result<Ownership>>,
-}
 
 /// Commands for the next batch.
 pub(crate) struct Job {
     pub(super) commands: Vec<Command>,
-    /// The commands write, so the batch must end with `WAIT`.
-    pub(super) writes: bool,
-    /// The callers that get the result. Only merged jobs have more than one.
+    pub(super) writes: Writes,
+    /// The callers that get the result. Only merged probes have more than one.
     pub(super) callers: Vec<oneshot::Sender<Result<Replies>>>,
 }
 
+/// Whether a job gives `WAIT` something to wait for. That command covers only the writes of its own connection.
+#[derive(Clone)]
+pub(crate) enum Writes {
+    /// The job does not wait for the replicas.
+    Never,
+    /// Each success of the job is a write.
+    Always,
+    /// A repeated request may write nothing, so the batch needs one touch. Replication is ordered, so the touch of any job
+    /// proves all earlier writes of the server.
+    Maybe(Touch),
+}
+
+/// Where `touch.lua` may write. The user has access to the key, and the server has its hash slot.
+#[derive(Clone)]
+pub(crate) enum Touch {
+    Lock(Keys),
+    /// A mark or a counter.
+    Key(Bytes),
+}
+
+impl Touch {
+    pub(super) fn command(&self, with_source: bool) -> Command {
+        let args = match self {
+            Self::Lock(keys) => request::touch(keys),
+            Self::Key(key) => request::touch_key(key),
+        };
+        args.into_command(&SCRIPTS.touch, with_source)
+    }
+}
+
 impl Job {
+    pub(super) fn touch(&self) -> Option<&Touch> {
+        if let Writes::Maybe(touch) = &self.writes { Some(touch) } else { None }
+    }
+
     pub(super) fn answer(mut self, result: Result<Replies>) {
         let last = self.callers.pop();
         for caller in self.callers {
@@ -37,25 +67,21 @@ impl Job {
         }
     }
 
-    /// Returns `true` if the job is one call of `script` by its digest.
-    fn calls(&self, script: &Script) -> bool {
-        matches!(&self.commands[..], [(_, arguments)] if arguments.first() == Some(&script.sha))
+    fn is_probe(&self) -> bool {
+        matches!(&self.commands[..], [(_, arguments)] if arguments.first() == Some(&SCRIPTS.probe.sha))
     }
 }
 
 /// Merges the probes for the same lock. Every refused call of a crowd sends one, and they would delay the renewals.
-///
-/// Also merges all touches, because any one of them gives `WAIT` a write that follows the others' commands.
-pub(super) fn merge(jobs: &mut Vec<Job>) {
-    let mut merged = BTreeMap::<Option<Vec<Command>>, Job>::new();
-    for job in jobs.extract_if(.., |job| job.calls(&SCRIPTS.probe) || job.calls(&SCRIPTS.touch)) {
-        let probe = job.calls(&SCRIPTS.probe).then(|| job.commands.clone());
-        match merged.get_mut(&probe) {
-            Some(first) => first.callers.extend(job.callers),
-            None => drop(merged.insert(probe, job)),
+pub(super) fn merge_probes(jobs: &mut Vec<Job>) {
+    let mut probes = BTreeMap::<Vec<Command>, Job>::new();
+    for probe in jobs.extract_if(.., |job| job.is_probe()) {
+        match probes.get_mut(&probe.commands) {
+            Some(first) => first.callers.extend(probe.callers),
+            None => drop(probes.insert(probe.commands.clone(), probe)),
         }
     }
-    jobs.extend(merged.into_values());
+    jobs.extend(probes.into_values());
 }
 
 #[derive(Clone)]

@@ -1,8 +1,7 @@
 //! The calls that may have to wait for replicas, as the monitor sees them.
 
-use crate::backend::redis::codec::Args;
+use super::job::Touch;
 use crate::backend::redis::conn::transport::Command;
-use crate::backend::redis::scripts::SCRIPTS;
 use crate::base::Observable;
 
 #[derive(Default)]
@@ -10,22 +9,21 @@ pub(crate) struct LatestCall(Observable<State>);
 
 #[derive(Default)]
 struct State {
-    touch: Option<Command>,
+    touch: Option<Touch>,
     /// The monitor has not seen the call yet.
     is_new: bool,
 }
 
 impl LatestCall {
-    /// `touch` returns the arguments with which `touch.lua` writes beside the call's own key.
-    pub(super) fn note(&self, touch: impl FnOnce() -> Args) {
+    pub(crate) fn note(&self, touch: impl FnOnce() -> Touch) {
         if !self.0.borrow().is_new {
-            self.0.replace(State { touch: Some(touch().into_command(&SCRIPTS.touch, true)), is_new: true });
+            self.0.replace(State { touch: Some(touch()), is_new: true });
         }
     }
 
-    /// Returns a write that changes nothing. Its key is one that the user may write, and is in one of the server's hash slots.
+    /// Returns a write that changes nothing, beside the key of a recent call.
     pub(super) fn touch(&self) -> Option<Command> {
-        self.0.borrow().touch.clone()
+        self.0.borrow().touch.as_ref().map(|touch| touch.command(true))
     }
 
     /// Returns `true` if there has been a call since this method last ran.

@@ -1,6 +1,7 @@
 //! Waits until the replicas have *acknowledged* a write, and decides how many a default client waits for.
 //!
-//! The [`calls`] that need this are sent in [`batches`], on a [`connection`] of their own.
+//! The [`calls`] that need this are sent in [`batches`], on a [`connection`] of their own. A few writes use another
+//! connection, and are acknowledged [afterwards](earlier).
 //!
 //! Each server process has a [`count`]. The [`counter`] takes the first one when a call needs it, and raises it when
 //! another replica acknowledges promptly. Only a [`wait`] that has gone on for too long lowers it.
@@ -13,11 +14,10 @@ pub(super) mod calls;
 mod connection;
 pub(super) mod count;
 pub(super) mod counter;
-pub(super) mod fenced;
+pub(super) mod earlier;
 pub(super) mod job;
 pub(super) mod latest_call;
 pub(super) mod listing;
-pub(super) mod new_holds;
 mod wait;
 pub(crate) mod witness;
 
@@ -27,14 +27,13 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tracing::warn;
 
+use self::job::Touch;
 use super::process::Process;
 use super::state::NodeState;
 use super::warnings::is_new;
-use crate::backend::api::{BackendError, BackendErrorKind, Result};
-use crate::backend::redis::codec::request;
-use crate::backend::redis::conn::{Link, Session};
+use crate::backend::api::{BackendError, Result};
+use crate::backend::redis::conn::Link;
 use crate::base::Keys;
-use crate::lease::RunId;
 use crate::types::AckPolicy;
 
 /// Where a call looks for its keys.
@@ -56,9 +55,14 @@ pub(super) fn is_required(state: &NodeState) -> Option<bool> {
     }
 }
 
+/// Returns `true` if holds are known to need the replicas, and those have not been late.
+pub(super) fn is_prompt(state: &NodeState) -> bool {
+    is_required(state) == Some(true) && !state.process().replicas.is_overdue()
+}
+
 /// Returns whether a call for `keys`, which is about to be sent, must wait for replicas.
 pub(super) async fn decide(state: &NodeState, keys: &Keys, link: Link, limit: Duration) -> Result<bool> {
-    state.latest_call.note(|| request::touch(keys));
+    state.latest_call.note(|| Touch::Lock(keys.clone()));
     // The next connection may reach another process, to which the count does not apply.
     if state.config.ack == AckPolicy::Counted && state.links.pick(link).is_none() {
         Box::pin(state.session(link, limit)).await?;
@@ -86,53 +90,6 @@ async fn until_counted(state: &NodeState, limit: Duration) -> Result<(Arc<Proces
         let failure = state.process().replicas.failure();
         failure.unwrap_or_else(|| BackendError::timed_out(state.address())).without_effect()
     })
-}
-
-/// The server process to which a call that can create a hold was sent.
-pub(crate) struct Origin {
-    state: Arc<NodeState>,
-    /// `None` before the first connection, and for a server without a run ID.
-    run_id: Option<RunId>,
-}
-
-impl Origin {
-    /// Must be called before the call is sent. The first count is then taken while the call is in flight.
-    pub(super) fn new(state: &Arc<NodeState>, keys: &Keys) -> Self {
-        state.latest_call.note(|| request::touch(keys));
-        Self { state: Arc::clone(state), run_id: state.links.run_id() }
-    }
-
-    /// Like [`new`](Self::new), for a command on `key` that is about to be sent on the fence's own `session`.
-    pub(super) fn of_fenced_command(state: &Arc<NodeState>, session: &Session, key: &[u8]) -> Self {
-        state.latest_call.note(|| request::touch_key(key));
-        // A proxy may report the run ID of another server on each connection.
-        Self { state: Arc::clone(state), run_id: session.channel_id().or_else(|| state.links.run_id()) }
-    }
-
-    /// Returns `true` if the call's holds are known to need no acknowledgement.
-    pub(crate) fn is_exempt(&self) -> bool {
-        let state = &*self.state;
-        if state.config.ack != AckPolicy::Counted {
-            return state.config.ack == AckPolicy::Off;
-        }
-        let current = state.process();
-        // After a reconnect, the count of the new process says nothing about a hold on the previous one.
-        let is_same_process = self.run_id.is_none() || self.run_id == current.run_id;
-        is_same_process && current.replicas.count() == Some(0)
-    }
-
-    /// Returns `true` if the call's holds need acknowledgement. Waits for the count if necessary.
-    pub(crate) async fn needs_ack(&self, limit: Duration) -> Result<bool> {
-        if is_required(&self.state).is_none() {
-            match until_counted(&self.state, limit).await {
-                // The client has left this server. The acknowledgement shows whether the new primary has the holds.
-                Err(error) if error.kind == BackendErrorKind::Closed => return Ok(true),
-                Err(error) => return Err(BackendError { may_have_run: true, ..error }),
-                Ok(_) => {}
-            }
-        }
-        Ok(!self.is_exempt())
-    }
 }
 
 /// Stops waiting for the replicas of a server that refuses `WAIT`.

@@ -52,11 +52,7 @@ pub(super) struct Wait<'a> {
 
 impl<'a> Wait<'a> {
     /// Returns `None` if the count has fallen to 0 since the batch's jobs were submitted.
-    pub(super) async fn begin(state: &'a NodeState, connection: &AckConnection) -> Result<Option<Self>> {
-        if !connection.is_current(state) {
-            // The address has moved to another process, which would never acknowledge the holds that the links acquire.
-            state.links.note_demotion();
-        }
+    pub(super) async fn begin(state: &'a NodeState) -> Result<Option<Self>> {
         let (process, required) = until_counted(state, state.config.command_timeout).await?;
         Ok((required > 0).then(|| Self { state, process, required, started: state.clock.now() }))
     }

@@ -7,7 +7,10 @@
 -- First write
 --   PEXPIRE, which a full server accepts. It then accepts the rest of the script too.
 local key = KEYS[#KEYS]
-local value, remaining = redis.call('GET', key), redis.call('PTTL', key)
+-- With `lua-replicate-commands no`, Redis 6 would refuse a write after PTTL.
+pcall(redis.replicate_commands)
+local remaining = redis.call('PTTL', key)
+local value = remaining ~= -2 and redis.call('GET', key)
 local DAY = 86400000
 redis.call('PEXPIRE', key, remaining >= 0 and math.max(remaining, 1) or DAY)
 if not value then

@@ -172,6 +172,7 @@ fn no_write_runs_twice_and_each_error_says_whether_it_may_have_run() {
         }
         let expected = [
             ("ok", 1),
+            ("the command has not run", 0),
             ("the command may or may not have run", 0),
             ("the command may or may not have run", 1),
         ];

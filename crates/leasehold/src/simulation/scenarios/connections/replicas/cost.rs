@@ -36,11 +36,12 @@ fn a_server_without_replicas_gets_only_one_more_reading_of_info() {
 }
 
 #[test]
-fn a_refused_call_waits_for_the_replicas_only_while_they_are_overdue() {
+fn after_its_first_refusal_a_call_waits_for_the_replicas_only_while_they_are_overdue() {
     Fixture::run(OneAddress, async |f| {
         let (client, lock) = used_client(&f, f.builder()).await;
         let _guard = hold(&f.rival().await).await;
         let busy = client.lock("a").unwrap().no_wait();
+        assert_fails(busy.acquire().await, Busy, "");
         let requests = count_requests(&f);
         assert_fails(busy.acquire().await, Busy, "");
         assert_eq!(requests.lock().values().sum::<usize>(), 1);
@@ -117,5 +118,14 @@ fn a_slow_server_is_not_blamed_on_its_replica() {
             time_acquisition(&lock).await;
         }
         assert_eq!(logged("to each acquisition"), 0);
+    });
+}
+
+#[test]
+fn a_free_lock_takes_one_round_trip_to_the_primary_and_one_to_its_replica() {
+    Fixture::run(OneAddress, async |f| {
+        f.world.network().latency = 10..=10;
+        let lock = used_lock(&f).await;
+        assert_eq!(time_acquisition(&lock).await, ms(40));
     });
 }

@@ -1,7 +1,6 @@
 //! When the count falls.
 
 use super::*;
-use crate::simulation::world::RequestFault;
 
 #[test]
 fn a_lost_replica_delays_calls_once_and_fails_none() {
@@ -101,10 +100,9 @@ fn ten_seconds_of_slow_waits_lower_the_count() {
 #[test]
 fn a_call_that_does_not_wait_tries_again_if_its_hold_vanishes_before_the_acknowledgement() {
     Fixture::run(OneAddress, async |f| {
-        let lock = used_lock(&f).await;
-        let mut faults = [None, Some(RequestFault::Delayed(MOMENT))].into_iter();
-        let delay_second_script = move |name: &[u8]| name.starts_with(b"EVAL").then(|| faults.next()?)?;
-        f.world.network().on_request(f.process.host, delay_second_script);
+        // A new client has no count yet, so a second script waits for the replica.
+        let lock = unused_lock(&f).await;
+        f.tap().plans.push(("renew", Box::new([Fault::DelayRequest(MOMENT)].into_iter())));
         let vanish = async {
             sleep(MOMENT / 2).await;
             assert!(f.has(0, NAME));

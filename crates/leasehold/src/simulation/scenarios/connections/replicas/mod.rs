@@ -3,6 +3,7 @@
 //! The primary is machine 0, its replica machine 1, and the Sentinels are 2 to 4. In a cluster, the other primaries are
 //! machines 2 and 4.
 
+mod changes;
 mod cost;
 mod falling;
 mod first_count;
