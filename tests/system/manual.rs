@@ -37,6 +37,20 @@ fn the_advised_leases_follow_the_formula() {
     }
 }
 
+#[test]
+fn the_grown_lease_covers_the_default_timeouts() {
+    let page = fs::read_to_string(root().join("docs/leases.md")).unwrap();
+    let [library, command] = [HeldBy::Library, HeldBy::Command].map(HeldBy::outage_with_grown_lease);
+    assert!(page.contains(&format!(
+        "an outage of {} s, or {} s under",
+        library.as_secs(),
+        command.as_secs()
+    )));
+    for detector in [Detector::Cluster, Detector::Sentinel] {
+        assert!(detector.outage(advised(detector)[0], None) <= command, "{detector:?}");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn the_advised_lease_outlasts_the_slowest_failover_of_a_cluster() {
     /// The longest outage that was measured with default settings.

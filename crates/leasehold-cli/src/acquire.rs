@@ -196,7 +196,10 @@ impl Request<'_> {
         let name = self.name.to_owned();
         let options = &self.lock_options.hold;
         let report = move |busy: &Busy| info!(lock = name, "waiting for {name}: {busy}");
-        let primitive = primitive.renewed(self.settings.lease(options.ttl))?.on_wait(report);
+        let mut primitive = primitive.on_wait(report);
+        if let Some(lease) = self.settings.chosen_lease(options.ttl) {
+            primitive = primitive.renewed(lease)?;
+        }
         match self.settings.label(options) {
             Some(label) => primitive.label(label),
             None => Ok(primitive),

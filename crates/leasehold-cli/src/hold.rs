@@ -18,7 +18,7 @@ use crate::settings::Settings;
 use crate::text::{describe_stop, print_line};
 
 pub(crate) async fn acquire(settings: &Settings, args: &Acquire, blocked: BlockedSignals) -> ExitResult {
-    if args.lock_options.hold.ttl.or(settings.file.ttl).is_none() {
+    if settings.chosen_lease(args.lock_options.hold.ttl).is_none() {
         return Err(Failure::usage(
             "`acquire` needs a lease, because nothing renews its lock; pass a time that is longer than the work, such \
              as --ttl 10m",

@@ -168,7 +168,10 @@ pub mod locks {
 /// For the `leasehold` command. Not part of the public API.
 #[doc(hidden)]
 pub mod __failover {
-    pub use crate::types::failover::{COSTLY_WAIT, Detector, HeldBy, LOST_REPLICA_PAUSE, SLOW_WAIT};
+    pub use crate::types::failover::{
+        COSTLY_WAIT, Detector, GROWN_LEASE, HeldBy, LOST_REPLICA_PAUSE, SLOW_WAIT,
+    };
+    pub use crate::types::limits::LEASE as DEFAULT_LEASE;
 }
 
 /// Tests the examples in the manual.

@@ -14,14 +14,16 @@ pub(crate) async fn assert_warns_once(url: &str, prefix: &str, setting: &str, se
     let long = client.lock("long").unwrap().renewed(LONG).unwrap().acquire().await.unwrap();
     let fixed =
         client.lock("fixed").unwrap().fixed(Duration::from_secs(20)).unwrap().acquire().await.unwrap();
-    for guard in [&long, &fixed] {
+    let default = client.lock("default").unwrap().acquire().await.unwrap();
+    for guard in [&long, &fixed, &default] {
         guard.confirm().await.unwrap();
     }
     assert_eq!(log.containing(WARNING), [""; 0]);
 
-    let first = client.lock("first").unwrap().acquire().await.unwrap();
+    let short = |name| client.lock(name).unwrap().renewed(Duration::from_secs(30)).unwrap();
+    let first = short("first").acquire().await.unwrap();
     log.wait_for_count(WARNING, 1).await;
-    let second = client.lock("second").unwrap().acquire().await.unwrap();
+    let second = short("second").acquire().await.unwrap();
     for guard in [&first, &second] {
         guard.confirm().await.unwrap();
     }

@@ -321,7 +321,7 @@ pub(crate) enum FenceCommand {
     ("Also check that a job with a lease of 2 minutes survives a failover", "leasehold doctor --ttl 2m"),
 ]))]
 pub(crate) struct Doctor {
-    /// The lease that must outlast a failure [default: 30s]
+    /// The lease that must outlast a failure [default: 30s, which can grow to 60s]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_TTL", hide_env_values = true)]
     pub(crate) ttl: Option<Duration>,
 

@@ -19,7 +19,7 @@ mod topology;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use leasehold::__failover::Detector;
+use leasehold::__failover::{DEFAULT_LEASE, Detector};
 use leasehold::{Outcome, Topology};
 use tokio::time::Instant;
 
@@ -35,7 +35,9 @@ use crate::text::{json, print_line};
 pub(crate) async fn doctor(settings: &Settings, doctor: &Doctor) -> ExitResult {
     // These come first, because they also explain a failure to connect.
     print(&sources(settings), doctor.json)?;
-    let mut findings = check_servers(settings, settings.lease(doctor.ttl)).await?;
+    // The default lease of a lock that is shared with Redisson does not grow.
+    let lease = settings.chosen_lease(doctor.ttl).or(settings.redisson.then_some(DEFAULT_LEASE));
+    let mut findings = check_servers(settings, lease).await?;
     findings.push(test_lock(settings).await);
     print(&findings, doctor.json)?;
     let worst = findings.iter().map(|finding| finding.grade).max();
@@ -70,7 +72,8 @@ fn print(findings: &[Finding], as_json: bool) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn check_servers(settings: &Settings, lease: Duration) -> Result<Vec<Finding>, Failure> {
+/// `lease` is `None` for the default lease, which can grow.
+async fn check_servers(settings: &Settings, lease: Option<Duration>) -> Result<Vec<Finding>, Failure> {
     let (topology, primaries) = connect::discover(settings).await?;
     let mut findings = Vec::from_iter(topology::describe(topology, &primaries));
     let sentinels = SentinelInfo::query(settings).await.unwrap_or_default();
@@ -80,8 +83,9 @@ async fn check_servers(settings: &Settings, lease: Duration) -> Result<Vec<Findi
         Topology::Cluster => Witnesses::Primaries(primaries.len()),
         _ => Witnesses::None,
     };
-    let check_replication =
-        |primary: &ServerInfo| replication::check(primary, settings.acknowledgement, witnesses, lease);
+    let check_replication = |primary: &ServerInfo| {
+        replication::check(primary, settings.acknowledgement, witnesses, lease.unwrap_or(DEFAULT_LEASE))
+    };
     let is_strict = settings.acknowledgement.is_strict();
     let queried =
         join_all(primaries.iter().map(|primary| ServerInfo::query(settings, primary, &sentinels))).await;

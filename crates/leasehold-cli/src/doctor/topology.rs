@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::__failover::{Detector, HeldBy};
+use leasehold::__failover::{Detector, GROWN_LEASE, HeldBy};
 use leasehold::{ConnectionInfo, Topology};
 
 use super::checks::REPLICA_TOLERANCE_MS;
@@ -26,7 +26,7 @@ pub(super) fn describe(topology: Topology, primaries: &[ConnectionInfo]) -> Opti
 }
 
 /// Checks the primary of one shard of a cluster.
-pub(super) fn check_shard(primary: &ServerInfo, lease: Duration, is_strict: bool) -> Vec<Finding> {
+pub(super) fn check_shard(primary: &ServerInfo, lease: Option<Duration>, is_strict: bool) -> Vec<Finding> {
     let timeout = primary.config(Detector::Cluster.setting()).and_then(|ms| ms.parse().ok());
     let timeout = timeout.map(Duration::from_millis);
     let mut findings = vec![migrations::check(primary)];
@@ -47,7 +47,7 @@ pub(super) fn check_outage(
     primary: &ServerInfo,
     detector: Detector,
     timeout: Option<Duration>,
-    lease: Duration,
+    lease: Option<Duration>,
     is_strict: bool,
 ) -> Vec<Finding> {
     let sync_delay = primary.config("repl-diskless-sync-delay").and_then(|seconds| seconds.parse().ok());
@@ -74,13 +74,13 @@ fn pause(primary: &ServerInfo, outage: Duration) -> Option<Finding> {
     })
 }
 
-/// Checks that a job with this `lease` survives the `outage`.
+/// Checks that a job with this `lease` survives the `outage`. `None` is the default lease, which can grow.
 fn failover(
     primary: &ServerInfo,
     detector: Detector,
     timeout: Option<Duration>,
     outage: Duration,
-    lease: Duration,
+    lease: Option<Duration>,
 ) -> Finding {
     const WHAT: &str = "failover";
     let setting = detector.setting();
@@ -99,13 +99,17 @@ fn failover(
             format!("check that {setting} is well below {limit} of the lease"),
         );
     };
-    let found = format!(
-        "a failure is detected in {}; the lease is {}",
-        format_duration(detector.detection(timeout)),
-        format_duration(lease)
-    );
     let needed = HeldBy::Command.lease(outage);
-    if lease >= needed {
+    let (length, is_enough) = match lease {
+        Some(lease) => (format!("the lease is {}", format_duration(lease)), lease >= needed),
+        None => (
+            format!("the default lease can grow to {}", format_duration(GROWN_LEASE)),
+            outage <= HeldBy::Command.outage_with_grown_lease(),
+        ),
+    };
+    let found =
+        format!("a failure is detected in {}; {length}", format_duration(detector.detection(timeout)));
+    if is_enough {
         return Finding::ok(WHAT, found);
     }
     let seconds = needed.as_secs();
@@ -149,16 +153,17 @@ mod tests {
         };
         let check = |seconds, lease, is_strict| {
             let detection = Some(Duration::from_secs(seconds));
-            sentinel(&primary, detection, Duration::from_secs(lease), is_strict).remove(0)
+            sentinel(&primary, detection, Some(Duration::from_secs(lease)), is_strict).remove(0)
         };
         assert!(check(30, 95, false).advice.unwrap().ends_with("--ttl 96s"));
         assert_eq!(check(30, 96, false).grade, Grade::Ok);
+        let by_default =
+            |seconds| sentinel(&primary, Some(Duration::from_secs(seconds)), None, false).remove(0);
+        assert_eq!(by_default(30).grade, Grade::Ok);
+        assert!(by_default(40).advice.unwrap().ends_with("--ttl 126s"));
         assert!(check(5, 30, true).advice.unwrap().ends_with("--ttl 72s"));
-        assert_eq!(sentinel(&primary, None, Duration::MAX, false)[0].grade, Grade::Warn);
-        assert_eq!(
-            sentinel(&ServerInfo::default(), Some(Duration::ZERO), Duration::MAX, false)[0].grade,
-            Grade::Warn
-        );
+        assert_eq!(sentinel(&primary, None, None, false)[0].grade, Grade::Warn);
+        assert_eq!(sentinel(&ServerInfo::default(), Some(Duration::ZERO), None, false)[0].grade, Grade::Warn);
     }
 
     #[test]

@@ -76,7 +76,7 @@ pub(crate) fn cron(settings: &Settings, cron: &Cron) -> ExitResult {
                 let worker = async |signals: Signals, watchdog| {
                     let signals = signals.with_relay(relay)?;
                     let client = settings.builder().connect_lazy().map_err(connect::failure)?;
-                    let lock = lock(settings, cron, &client, plan.lease)?;
+                    let lock = lock(settings, cron, &client)?;
                     let scheduler = lock.scheduler(slot.clone())?.max_lateness(cron.max_lateness)?;
                     let scheduler = if is_first { scheduler } else { scheduler.keep_retrying() };
                     let job = Job { lock, slot: slot.clone(), scheduler };
@@ -334,9 +334,12 @@ async fn report_if_due(
     Ok(())
 }
 
-fn lock(settings: &Settings, cron: &Cron, client: &Client, lease: Duration) -> Result<Lock, Failure> {
+fn lock(settings: &Settings, cron: &Cron, client: &Client) -> Result<Lock, Failure> {
     // The job must be stopped before the lease expires, so it needs a confirmed lease when it starts.
-    let mut lock = client.lock(&cron.name)?.renewed(lease)?.confirm_first();
+    let mut lock = client.lock(&cron.name)?.confirm_first();
+    if let Some(lease) = settings.chosen_lease(cron.hold.ttl) {
+        lock = lock.renewed(lease)?;
+    }
     if let Some(label) = settings.label(&cron.hold) {
         lock = lock.label(label)?;
     }

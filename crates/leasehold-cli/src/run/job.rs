@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::time::Duration;
 
+use leasehold::__failover::DEFAULT_LEASE;
 use leasehold::{Guard, SlotAttempt, Token};
 use nix::sys::signal::{SigSet, Signal};
 
@@ -23,6 +24,7 @@ pub(super) struct Plan {
     pub(super) name: String,
     pub(super) program: Program,
     pub(super) mode: Mode,
+    /// The lease with which the hold begins. The default lease can grow later.
     pub(super) lease: Duration,
     pub(super) max_hold: Option<Duration>,
     /// How long other processes may outlive the main process.
@@ -51,7 +53,7 @@ impl Plan {
         job: &JobOptions,
         mask: SigSet,
     ) -> Result<Self, Failure> {
-        let lease = settings.lease(hold.ttl);
+        let lease = settings.chosen_lease(hold.ttl).unwrap_or(DEFAULT_LEASE);
         let max_grace = lease / 4;
         let configured = job.kill_after.or(settings.file.kill_after);
         let grace = configured.unwrap_or_else(|| Duration::from_secs(5).min(lease / 6));

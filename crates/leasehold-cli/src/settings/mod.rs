@@ -236,9 +236,9 @@ impl Settings {
         options.label.as_deref().or(self.file.label.as_deref())
     }
 
-    /// Returns the lease, given the value of `--ttl`.
-    pub(crate) fn lease(&self, ttl: Option<Duration>) -> Duration {
-        ttl.or(self.file.ttl).unwrap_or(Duration::from_secs(30))
+    /// Returns the lease that the user has chosen, given the value of `--ttl`.
+    pub(crate) fn chosen_lease(&self, ttl: Option<Duration>) -> Option<Duration> {
+        ttl.or(self.file.ttl)
     }
 }
 

@@ -4,7 +4,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use leasehold::{Client, Guard};
-use leasehold_testkit::{Cluster, Sentinel, Server};
+use leasehold_testkit::{Cluster, Sentinel, Server, skip_optional};
 
 use crate::support::{
     Watch, client, inspectable, leasehold_at, read_until, wait_for_exit, wait_for_owner, wait_for_renewal,
@@ -142,4 +142,46 @@ async fn run_keeps_its_lock_and_watch_continues_when_their_seed_fails() {
         cluster.wait_until_replaced(old, &format!("{prefix}{name}")).await
     };
     assert_run_and_watch_continue(&cluster.url(), prefix, [&name, &later], fail_over).await;
+}
+
+/// Kills `primary` under a hold and a job that have the default lease, and checks that both outlast the failover.
+async fn assert_default_lease_survives(url: &str, prefix: &str, [held, job]: [&str; 2], primary: &Server) {
+    let client = Client::builder(url).prefix(prefix).connect().await.unwrap();
+    let guard = client.lock(held).unwrap().acquire().await.unwrap();
+    let mut run = leasehold_at(url, prefix, &["run", job, "-c", "echo started; cat"]);
+    run.env_remove("LEASEHOLD_TTL").env_remove("LEASEHOLD_KILL_AFTER");
+    let mut run = run.stdin(Stdio::piped()).spawn().unwrap();
+    read_until(&mut run.stdout, "\n").await;
+    // The second renewal is almost due, so little of the lease is left.
+    tokio::time::sleep(Duration::from_secs(19)).await;
+    primary.kill().await;
+    // No hold lasts this long without a renewal by the new primary.
+    tokio::time::sleep(Duration::from_secs(55)).await;
+    guard.release().await.unwrap().into_result().unwrap();
+    let output = wait_for_exit(run).await;
+    assert_eq!(output.code, Some(0), "{output:?}");
+    assert!(!output.err.contains("a failover takes too long"), "{output:?}");
+}
+
+#[tokio::test]
+async fn the_default_lease_survives_a_crash_with_the_default_timeouts() {
+    if !std::env::var("CI_FULL").is_ok_and(|value| value == "1") {
+        return skip_optional("a failover with the default timeouts, which runs with CI_FULL=1");
+    }
+    let sentinel = async {
+        let Some(group) = Sentinel::builder().down_after(Duration::from_secs(30)).start().await else {
+            return;
+        };
+        assert_default_lease_survives(&group.url(), group.prefix(), ["held", "job"], group.primary().await)
+            .await;
+    };
+    let cluster = async {
+        let builder = Cluster::builder().replicas(1).node_timeout(Duration::from_secs(15));
+        let Some(cluster) = builder.start().await else { return };
+        let primary = &cluster.nodes()[0];
+        let held = cluster.name_on(primary, "held").await;
+        let job = cluster.name_on(primary, "job").await;
+        assert_default_lease_survives(&cluster.seeds_url(), cluster.prefix(), [&held, &job], primary).await;
+    };
+    tokio::join!(sentinel, cluster);
 }

@@ -71,7 +71,12 @@ impl<C> ClientBuilder<C> {
     fn new(endpoints: Vec<Result<Endpoint, EndpointError>>) -> Self {
         let options = Options {
             endpoints,
-            defaults: Defaults { prefix: String::new(), label: String::new(), lease: limits::LEASE },
+            defaults: Defaults {
+                prefix: String::new(),
+                label: String::new(),
+                lease: limits::LEASE,
+                lease_may_grow: true,
+            },
             node: NodeConfig {
                 slow_connect_timeout: Some(Duration::from_secs(10)),
                 command_timeout: Duration::from_secs(1),
@@ -122,9 +127,13 @@ impl<C> ClientBuilder<C> {
         self
     }
 
-    /// Sets the default lease of locks. 200 ms to 24 h. Default: 30 s.
+    /// Sets the lease of this client's locks. 200 ms to 24 h.
+    ///
+    /// The default is 30 s. On a server with replicas, it grows to 60 s once a hold has lasted 10 s, so that the hold
+    /// survives a failover. A lease that you set never grows. See "Choosing a lease" in the manual for the other exceptions.
     pub fn lease(mut self, lease: Duration) -> Self {
         self.options.defaults.lease = lease;
+        self.options.defaults.lease_may_grow = false;
         self
     }
 

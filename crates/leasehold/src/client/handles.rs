@@ -21,6 +21,8 @@ pub(super) struct Defaults {
     pub(super) prefix: String,
     pub(super) label: String,
     pub(super) lease: Duration,
+    /// The user has not chosen the lease.
+    pub(super) lease_may_grow: bool,
 }
 
 impl Handles {
@@ -33,7 +35,8 @@ impl Handles {
     }
 
     pub(super) fn for_keys(&self, keys: Keys) -> Lock {
-        Lock::new(self.driver.clone(), keys, self.defaults.lease, &self.defaults.label)
+        let Defaults { lease, lease_may_grow, label, .. } = &*self.defaults;
+        Lock::new(self.driver.clone(), keys, *lease, *lease_may_grow, label)
     }
 
     pub(super) async fn health(&self) -> Health {

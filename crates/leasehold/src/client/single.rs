@@ -196,7 +196,8 @@ impl Client {
     ///
     /// See [`lock`](Self::lock).
     pub fn election(&self, name: &str) -> Result<Election, Error> {
-        self.lock(name).map(|lock| Election { lock })
+        // A longer lease would delay the takeover after a leader's crash.
+        self.lock(name).map(|lock| Election { lock: lock.with(|spec| spec.lease_may_grow = false) })
     }
 
     /// Returns a handle to several locks that are held together or not at all, listed in any order. Sends nothing.

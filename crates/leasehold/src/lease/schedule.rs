@@ -22,6 +22,19 @@ pub(crate) enum Step {
     Expired,
 }
 
+/// Whether renewals request more than the lease with which the hold began. They stay as frequent if they do.
+#[derive(Debug, Clone, Copy)]
+enum Growth {
+    Never,
+    /// They may request `lease` from the time `at`.
+    Allowed {
+        at: Moment,
+        lease: Duration,
+    },
+    /// They request this lease until the hold ends, even from a new primary that has no replicas yet.
+    Grown(Duration),
+}
+
 /// Tracks when a hold is renewed next and when it expires.
 ///
 /// Invariants: `next <= deadline` while no request is in flight. The deadline only moves later, and callers must
@@ -30,6 +43,7 @@ pub(crate) enum Step {
 pub(crate) struct Schedule {
     kind: LeaseKind,
     lease: Duration,
+    growth: Growth,
     deadline: Moment,
     /// When the next request is due. While one is in flight, this assumes that it succeeds in time.
     next: Moment,
@@ -47,6 +61,7 @@ impl Schedule {
         Self {
             kind,
             lease,
+            growth: Growth::Never,
             deadline,
             next,
             in_flight: false,
@@ -87,10 +102,36 @@ impl Schedule {
     /// Returns the lease to request. A fixed hold requests its remaining time, which is less than the server's.
     /// That extends nothing, but restores the key's expiry if it was removed.
     pub(crate) fn lease_to_request(&self, now: Moment) -> Duration {
-        match self.kind {
-            LeaseKind::Renewed => self.lease,
-            LeaseKind::Fixed => self.deadline.since(now).max(Duration::from_millis(1)),
+        match (self.kind, self.growth) {
+            (LeaseKind::Renewed, Growth::Grown(lease)) => lease,
+            (LeaseKind::Renewed, _) => self.lease,
+            (LeaseKind::Fixed, _) => self.deadline.since(now).max(Duration::from_millis(1)),
         }
+    }
+
+    /// Lets the lease grow to `lease`, from one renewal period after `start`.
+    pub(crate) fn allow_growth(&mut self, start: Moment, lease: Duration) {
+        self.growth = Growth::Allowed { at: start + self.lease / 3, lease };
+    }
+
+    /// Returns the time from which the lease may grow, if a request at `now` is too early for that.
+    pub(crate) fn growth_after(&self, now: Moment) -> Option<Moment> {
+        let Growth::Allowed { at, .. } = self.growth else { return None };
+        // A renewal may be sent a little early, to join a batch.
+        (now + self.lease / 100 < at).then_some(at)
+    }
+
+    /// Grows the lease if the hold is old enough, and may grow at all.
+    pub(crate) fn grow_if_old_enough(&mut self, now: Moment) {
+        if let Growth::Allowed { lease, .. } = self.growth
+            && self.growth_after(now).is_none()
+        {
+            self.growth = Growth::Grown(lease);
+        }
+    }
+
+    pub(crate) fn has_grown(&self) -> bool {
+        matches!(self.growth, Growth::Grown(_))
     }
 
     /// Records that a request is being sent, and returns the lease to request.
@@ -185,6 +226,7 @@ impl Schedule {
         self.kind
     }
 
+    /// Returns the lease without its growth.
     pub(crate) fn lease(&self) -> Duration {
         self.lease
     }

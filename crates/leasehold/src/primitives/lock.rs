@@ -47,10 +47,16 @@ pub struct Lock {
 ///
 /// These methods do not take the lock.
 impl Lock {
-    pub(crate) fn new(driver: Arc<Driver>, keys: Keys, lease: Duration, label: &str) -> Self {
+    pub(crate) fn new(
+        driver: Arc<Driver>,
+        keys: Keys,
+        lease: Duration,
+        lease_may_grow: bool,
+        label: &str,
+    ) -> Self {
         Self {
             driver,
-            spec: Arc::new(Spec::new(keys, lease, holder_info::encode(label))),
+            spec: Arc::new(Spec { lease_may_grow, ..Spec::new(keys, lease, holder_info::encode(label)) }),
             on_wait: None,
             patience: Patience::Unlimited,
         }
@@ -77,6 +83,7 @@ impl Lock {
     pub(crate) fn with(self, change: impl FnOnce(&mut Spec)) -> Self {
         let mut spec = Spec::clone(&self.spec);
         change(&mut spec);
+        spec.cap_lease();
         Self { spec: Arc::new(spec), ..self }
     }
 

@@ -93,8 +93,8 @@ impl Lock {
         Self { patience: Patience::NoWait, ..self.clone() }.with(|spec| spec.max_wait = None)
     }
 
-    /// Renews each hold every third of `lease` while its guard lives. This is the default, with the client's
-    /// [`lease`](crate::ClientBuilder::lease).
+    /// Renews each hold every third of `lease` while its guard lives. Holds are also renewed by default, with the client's
+    /// [`lease`](crate::ClientBuilder::lease). Unlike the default lease, `lease` never grows.
     ///
     /// The lease is how long the lock stays taken after its holder crashes. A hold survives a round-trip time of up to a
     /// quarter of the lease, and normally an outage shorter than half of it. See "Outages" in the manual's guarantees.
@@ -110,6 +110,9 @@ impl Lock {
     /// Limits how long a hold may last, which bounds the effect of a job that hangs. By default there is no limit.
     ///
     /// At the limit the hold is lost with [`LostReason::MaxHold`](crate::LostReason::MaxHold), and released.
+    ///
+    /// It also caps a renewed lease at `limit` plus 6 s, so the lock is free at most that long after its holder crashes.
+    /// The cap is never below [`min_hold`](Self::min_hold), and does not limit [`extend_to`](crate::Guard::extend_to).
     ///
     /// # Errors
     ///
@@ -160,7 +163,8 @@ impl Lock {
 
     fn with_lease(self, lease: Duration, kind: LeaseKind) -> Result<Self, Error> {
         limits::check("the lease", lease, limits::LEASES).map_err(|message| self.invalid(message))?;
-        Ok(self.with(|spec| (spec.lease, spec.lease_kind) = (lease, kind)))
+        Ok(self
+            .with(|spec| (spec.uncapped_lease, spec.lease_kind, spec.lease_may_grow) = (lease, kind, false)))
     }
 
     /// Keeps the lock reserved until `minimum` after its acquisition, even if it is released earlier.

@@ -226,7 +226,7 @@ impl ClientHolder {
         self.since.and_then(|since| UNIX_EPOCH.checked_add(Duration::from_micros(since.0)))
     }
 
-    /// Returns the lease that the holder requested.
+    /// Returns the lease that the holder requested. The [default lease](crate::ClientBuilder::lease) can grow during a hold.
     #[must_use]
     pub fn lease(&self) -> Option<Duration> {
         self.lease

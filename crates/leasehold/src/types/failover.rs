@@ -1,7 +1,7 @@
 //! Computes how long a failover takes, and the lease that outlasts it.
 //!
 //! The client's warning, the command's warning and `leasehold doctor` take their figures from here. A test compares
-//! them with the table in `docs/leases.md`.
+//! them with the figures in `docs/leases.md`.
 
 use std::time::Duration;
 
@@ -16,6 +16,9 @@ const SYNC_DELAY: Duration = Duration::from_secs(5);
 
 /// How long the loss of a replica can stop the renewals of a client that counts its replicas.
 pub const LOST_REPLICA_PAUSE: Duration = Duration::from_secs(3);
+
+/// The length to which the default lease grows where a failover would outlast it.
+pub const GROWN_LEASE: Duration = Duration::from_secs(60);
 
 /// A client that counts its replicas stops waiting for those that keep taking longer than this.
 pub const SLOW_WAIT: Duration = Duration::from_millis(500);
@@ -89,6 +92,17 @@ impl HeldBy {
             Self::Command => 3,
         });
         Duration::from_secs(lease.as_secs().saturating_add(u64::from(lease.subsec_nanos() > 0)))
+    }
+
+    /// Returns the longest outage that a hold survives once its default lease has grown.
+    ///
+    /// That is more than [`lease`](Self::lease) suggests, because the hold is still renewed every 10 s.
+    #[must_use]
+    pub const fn outage_with_grown_lease(self) -> Duration {
+        Duration::from_secs(match self {
+            Self::Library => 40,
+            Self::Command => 35,
+        })
     }
 
     /// Returns how a warning advises `lease`, after the word "use".

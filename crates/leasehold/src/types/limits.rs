@@ -7,7 +7,7 @@ use crate::base::{MAX_LABEL_BYTES, MAX_NAME_BYTES};
 use crate::lease::{MAX_LEASE, MIN_LEASE};
 
 /// The default lease. It is renewed every 10 s, so it survives a failed renewal.
-pub(crate) const LEASE: Duration = Duration::from_secs(30);
+pub const LEASE: Duration = Duration::from_secs(30);
 
 /// How long a fence counter is kept after the server's clock has passed its last token. At about 170 bytes
 /// per counter, 1,000 new names per second take about 13 MB.

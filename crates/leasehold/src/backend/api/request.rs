@@ -135,6 +135,8 @@ pub(crate) struct Renew {
     pub(crate) keys: Keys,
     pub(crate) owner: OwnerId,
     pub(crate) lease: Duration,
+    /// The lease has grown, so it replaces the one that other clients see.
+    pub(crate) records_lease: bool,
     /// Requests a notification of the record's next change, if the backend supports that.
     pub(crate) track: bool,
 }
@@ -144,7 +146,7 @@ impl Renew {
 
     /// Returns a renewal that only confirms the hold.
     pub(crate) fn without_extension(keys: &Keys, owner: OwnerId) -> Self {
-        Self { keys: keys.clone(), owner, lease: Self::NO_EXTENSION, track: false }
+        Self { keys: keys.clone(), owner, lease: Self::NO_EXTENSION, records_lease: false, track: false }
     }
 }
 

@@ -141,7 +141,12 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn status(&self, keys: &Keys) -> ShardStatus;
 
     /// Receives the lease of a hold that will be renewed, to warn if a failover would outlast it.
-    fn note_renewed_lease(&self, _lease: Duration) {}
+    fn note_renewed_lease(&self, _lease: Duration, _may_grow: bool) {}
+
+    /// Returns `true` if the lock's server can fail over, and that may take too long for the default lease.
+    fn needs_grown_lease(&self, _keys: &Keys) -> bool {
+        false
+    }
 
     /// Reports that the server has lost a hold before its deadline, possibly to an eviction.
     fn note_vanished_hold(&self, _keys: &Keys) {}

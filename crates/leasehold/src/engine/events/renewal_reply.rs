@@ -104,6 +104,12 @@ fn apply(
                 // holds that end sooner.
                 schedule.renew_by(sent + TRACKING_DELAY);
             }
+            // An extra renewal early in the hold must not postpone the growth of its lease.
+            if let Some(time) = schedule.growth_after(sent)
+                && context.backend.needs_grown_lease(&record.keys)
+            {
+                schedule.renew_by(time);
+            }
             // This returns `true` if the hold was at risk and is now safe again.
             Ok(record.renewed(token, deadline))
         }

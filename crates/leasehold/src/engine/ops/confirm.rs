@@ -86,7 +86,7 @@ async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) 
         // extends nothing.
         let lease = extend_to.unwrap_or_else(|| hold.schedule.lease_to_request(sent));
         // `track` asks the server to report the key's next change, as the renewal task does for a tracked hold.
-        [Renew { keys: record.keys.clone(), owner, lease, track: hold.tracked }]
+        [Renew { keys: record.keys.clone(), owner, lease, records_lease: false, track: hold.tracked }]
     });
     // If the hold has ended meanwhile, the caller reports the original reason instead of this one.
     let Some(request) = request else { return Ok(Err(record.expiry_reason())) };

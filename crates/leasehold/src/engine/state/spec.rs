@@ -5,14 +5,26 @@ use std::time::Duration;
 use super::limit::Limit;
 use crate::backend::api::{Claim, Share};
 use crate::base::{Class, Keys, Moment, OwnerId};
-use crate::lease::LeaseKind;
+use crate::lease::{LeaseKind, Schedule};
+use crate::types::failover::GROWN_LEASE;
+
+/// How much longer than `max_hold` a renewed lease may be. A lease of this length outlasts the loss of a replica.
+const MAX_HOLD_ALLOWANCE: Duration = Duration::from_secs(6);
 
 /// Which lock to acquire, and on what terms.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "the options are independent")]
 pub(crate) struct Spec {
     pub(crate) keys: Keys,
     pub(crate) share: Share,
+    /// The lease to request. [`cap_lease`](Self::cap_lease) derives it from the other options.
     pub(crate) lease: Duration,
+    /// The lease of the options, which also determines the claim time.
+    pub(crate) uncapped_lease: Duration,
+    /// The lease is the default, and grows if a failover would outlast it.
+    pub(crate) lease_may_grow: bool,
+    /// The lease after it has grown, which `cap_lease` also derives.
+    pub(crate) grown_lease: Duration,
     /// Whether the lease is renewed while the guard exists, or ends after a fixed time.
     pub(crate) lease_kind: LeaseKind,
     /// The hold is lost this long after it began, even if it could be renewed.
@@ -45,6 +57,9 @@ impl Spec {
             keys,
             share: Share::LOCK,
             lease,
+            uncapped_lease: lease,
+            lease_may_grow: false,
+            grown_lease: GROWN_LEASE,
             lease_kind: LeaseKind::Renewed,
             max_hold: None,
             stall_after: None,
@@ -57,6 +72,26 @@ impl Spec {
             holder_info,
             class: Class::default(),
         }
+    }
+
+    /// Shortens a renewed lease so that `max_hold` also limits a holder that crashes.
+    pub(crate) fn cap_lease(&mut self) {
+        self.lease = self.capped(self.uncapped_lease);
+        self.grown_lease = self.capped(GROWN_LEASE);
+    }
+
+    fn capped(&self, lease: Duration) -> Duration {
+        let max_hold = self.max_hold.filter(|_| self.lease_kind == LeaseKind::Renewed);
+        max_hold.map_or(lease, |limit| lease.min(limit.saturating_add(MAX_HOLD_ALLOWANCE).max(self.min_hold)))
+    }
+
+    /// Returns the schedule of a hold that starts at `now`.
+    pub(crate) fn schedule(&self, now: Moment, first_renewal: Moment, deadline: Moment) -> Schedule {
+        let mut schedule = Schedule::new(self.lease_kind, self.lease, first_renewal, deadline);
+        if self.lease_may_grow && self.grown_lease > self.lease {
+            schedule.allow_growth(now, self.grown_lease);
+        }
+        schedule
     }
 
     /// Returns the limits of a hold that starts at `now`.

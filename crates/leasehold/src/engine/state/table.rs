@@ -177,6 +177,7 @@ impl Table {
             keys: record.keys.clone(),
             owner: record.owner,
             lease: schedule.lease(),
+            records_lease: false,
             track: true,
         };
         owners.into_iter().filter_map(|owner| self.hold(owner).map(request)).collect()
@@ -304,7 +305,13 @@ fn advance(hold: &mut Hold, now: Moment, horizon: Moment, tracked: &mut Tracked,
             }
             match &hold.unclaimed {
                 Some(spec) => due.claims.push((record.clone(), spec.clone())),
-                None => due.renewals.push(Renew { keys: keys.clone(), owner, lease, track: hold.tracked }),
+                None => due.renewals.push(Renew {
+                    keys: keys.clone(),
+                    owner,
+                    lease,
+                    records_lease: false,
+                    track: hold.tracked,
+                }),
             }
         }
     }

@@ -20,6 +20,8 @@ use tokio::sync::watch;
 
 use crate::backend::api::Observation;
 use crate::base::{Keys, Moment, clock};
+use crate::types::failover::GROWN_LEASE;
+use crate::types::limits;
 use crate::types::{Error, Remaining};
 
 /// Earlier than every reading of the clock.
@@ -60,7 +62,7 @@ struct Watched {
     /// The number of the read in flight. There is at most one, so results arrive in order.
     reading: Option<u64>,
     /// When the holder is expected to renew. A change that is reported in this period is read after a short delay.
-    renewal: Option<Range<Moment>>,
+    renewals: [Option<Range<Moment>>; 2],
     /// The number of reads that have failed in a row, which determines the backoff and when watchers see an error.
     failures: u32,
     /// The server may be tracking the key of a free lock: the last read found it so, or failed with an unknown result.
@@ -117,7 +119,7 @@ impl Watches {
             awaited_read: 0,
             due: Moment::NEVER,
             reading: None,
-            renewal: None,
+            renewals: [None, None],
             failures: 0,
             tracked_while_free: false,
         });
@@ -157,9 +159,9 @@ impl Watches {
     pub(crate) fn invalidate(&mut self, key: &str, now: Moment) -> bool {
         let Some(lock) = self.locks.get(key) else { return false };
         let mut due = AT_ONCE;
-        // A probable renewal is read after a delay. During a read, `renewal` is about to be replaced, so it is not
+        // A probable renewal is read after a delay. During a read, `renewals` is about to be replaced, so it is not
         // used.
-        if lock.reading.is_none() && lock.renewal.as_ref().is_some_and(|renewal| renewal.contains(&now)) {
+        if lock.reading.is_none() && lock.renewals.iter().flatten().any(|renewal| renewal.contains(&now)) {
             let count = u32::try_from(self.locks.len()).unwrap_or(u32::MAX);
             let step = clock::micros((WAIT_PER_LOCK * count).min(MAX_WAIT));
             // Rounding up gives the same time to the locks that change close together, so they share a request.
@@ -250,7 +252,8 @@ impl Watches {
         let lock = self.locks.get_mut(read.keys.name()).filter(|lock| lock.reading == Some(read.number))?;
         lock.reading = None;
         lock.tracked_while_free = tracked_while_free;
-        lock.renewal = observation.and_then(|observation| expected_renewal(observation, now));
+        lock.renewals =
+            observation.and_then(|observation| expected_renewals(observation, now)).unwrap_or_default();
         lock.failures = if observation.is_none() { lock.failures.saturating_add(1) } else { 0 };
         lock.due = lock.due.min(now + delay);
         self.schedule.insert((lock.due, read.keys.shared_name()));
@@ -259,11 +262,16 @@ impl Watches {
 }
 
 /// Returns when the holder will probably renew, which it does after a third of its lease or a little earlier.
-fn expected_renewal(observation: &Observation, now: Moment) -> Option<Range<Moment>> {
+///
+/// A default lease that has grown is renewed as often as before. It looks like a chosen one, so there are two times then.
+fn expected_renewals(observation: &Observation, now: Moment) -> Option<[Option<Range<Moment>>; 2]> {
     // No renewal is expected if the lock is not held, its lease or expiry is unknown, or the renewal is overdue.
     let hold = observation.seen.held()?;
     let (lease, Remaining::For(remaining)) = (hold.holder().lease()?, hold.remaining()) else { return None };
-    let until_renewal = remaining.checked_sub(lease / 3 * 2)?;
-    let slack = lease / 30;
-    Some(now + until_renewal.saturating_sub(slack)..now + until_renewal + slack)
+    let after = |period: Duration| {
+        let until_renewal = remaining.checked_sub(lease.saturating_sub(period))?;
+        let slack = period / 10;
+        Some(now + until_renewal.saturating_sub(slack)..now + until_renewal + slack)
+    };
+    Some([after(lease / 3), after(limits::LEASE / 3).filter(|_| lease == GROWN_LEASE)])
 }

@@ -187,7 +187,7 @@ async fn offer(context: &Context, crowd: &Crowd, spec: &Spec, owner: u64) -> Nex
         let (taken, answer) = oneshot::channel();
         // If the call is dropped before it reads the offer, so is `taken`.
         let _ = call.send(Message::Offer { owner, taken });
-        match timeout(lease::claim_time(spec.lease), answer).await {
+        match timeout(lease::claim_time(spec.uncapped_lease), answer).await {
             Ok(Ok(())) => return Next::Continue,
             Ok(Err(_)) => {}
             // The call's runtime may be blocked. Further delegates would only block the lock again.

@@ -16,7 +16,7 @@ use crate::backend::api::{BackendError, BackendErrorKind, Call, Renew, Timeout};
 use crate::base::{Keys, Moment, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::{loss, renewal_reply};
-use crate::engine::state::{Due, Record, ReleaseJob, RequestKind, Spec};
+use crate::engine::state::{Due, Hold, Record, ReleaseJob, RequestKind, Spec};
 use crate::types::failover::LOST_REPLICA_PAUSE;
 
 /// Renewals that are due within this time are sent early, together with those that are due now.
@@ -118,13 +118,20 @@ async fn renew(context: &Context, unsent: &Unsent, ticket: Ticket) -> Vec<Renew>
 }
 
 /// Updates a batch that may have waited. Removes the holds that have ended, and shortens the requests of fixed leases,
-/// which would otherwise extend their keys by the time of the wait.
+/// which would otherwise extend their keys by the time of the wait. It also grows the default leases that need it.
 fn refresh(context: &Context, batch: &mut Vec<Renew>, now: Moment) {
-    let table = context.table();
+    // The locks of a batch are on one server.
+    let must_grow = batch.first().is_some_and(|first| context.backend.needs_grown_lease(&first.keys));
+    let mut table = context.table();
     batch.retain_mut(|request| {
-        let Some(hold) = table.hold(request.owner.count) else { return false };
-        request.lease = hold.schedule.lease_to_request(now);
-        true
+        let updated = table.update_hold(request.owner.count, |Hold { schedule, .. }| {
+            if must_grow {
+                schedule.grow_if_old_enough(now);
+            }
+            request.lease = schedule.lease_to_request(now);
+            request.records_lease = schedule.has_grown();
+        });
+        updated.is_some()
     });
 }
 

@@ -15,9 +15,13 @@ fn fail_each_operation(faults: &[Fault; 3], attempts: usize, check: fn(&Error) -
                 "acquire_all" => rig.client.all(["a", "b"]).unwrap().no_wait().acquire().await.unwrap_err(),
                 "change" => rig.client.semaphore("b", 1).unwrap().resize(2).await.unwrap_err(),
                 // An adoption that may have run is retried until its lease has passed.
-                "adopt" => {
-                    rig.lock.clone().with(|spec| spec.lease = ms(1)).adopt(&hand_off).await.unwrap_err()
-                }
+                "adopt" => rig
+                    .lock
+                    .clone()
+                    .with(|spec| spec.uncapped_lease = ms(1))
+                    .adopt(&hand_off)
+                    .await
+                    .unwrap_err(),
                 "raise" => crate::engine::reissue(&guard.driver.context, &guard.record, 9).await.unwrap_err(),
                 _ => guard.confirm().await.unwrap_err(),
             };

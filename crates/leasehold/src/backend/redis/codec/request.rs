@@ -402,9 +402,11 @@ pub(crate) fn claim(request: &Claim<'_>, one_key: bool) -> Args {
 pub(crate) fn renew(batch: &[Renew]) -> Args {
     let Some(first) = batch.first() else { return Args::new(0) };
     let numbers = owner_numbers(batch.iter().map(|hold| hold.owner));
-    let leases = if batch.iter().all(|hold| hold.lease == first.lease) { &batch[..1] } else { batch };
+    let is_uniform =
+        batch.iter().all(|hold| (hold.lease, hold.records_lease) == (first.lease, first.records_lease));
+    let leases = if is_uniform { &batch[..1] } else { batch };
     let args = Args::new(batch.len()).args(batch.iter().map(|hold| hold.keys.name()));
-    args.arg(first.owner.client).arg(&*numbers).args(leases.iter().map(|hold| hold.lease))
+    leases.iter().fold(args.arg(first.owner.client).arg(&*numbers), add_lease)
 }
 
 /// Encodes a call of `shared/renew.lua` that also updates the order in which numbered permits become free.
@@ -413,7 +415,12 @@ pub(crate) fn renew_numbered(batch: &[Renew]) -> Args {
     let args = Args::new(2 * batch.len()).args(batch.iter().map(|hold| hold.keys.name()));
     let args = args.args(batch.iter().map(|hold| hold.keys.size())).arg(first.owner.client);
     let args = args.arg(&*owner_numbers(batch.iter().map(|hold| hold.owner)));
-    args.args(batch.iter().map(|hold| hold.lease)).arg("numbered")
+    batch.iter().fold(args, add_lease).arg("numbered")
+}
+
+/// Adds the lease of a renewal, with a leading `+` if the hold's metadata must record it.
+fn add_lease(args: Args, hold: &Renew) -> Args {
+    if hold.records_lease { args.arg(&*format!("+{}", millis(hold.lease))) } else { args.arg(hold.lease) }
 }
 
 /// Joins the numbers of one client's owners, because each argument costs the client and the server time.

@@ -220,8 +220,24 @@ impl Backend for Router {
         map.owner(keys).and_then(|shard| Some(shard.opened()?.status(keys))).unwrap_or_default()
     }
 
-    fn note_renewed_lease(&self, lease: Duration) {
-        self.routes.detection.note_lease(lease);
+    fn note_renewed_lease(&self, lease: Duration, may_grow: bool) {
+        if may_grow && !self.routes.connector.config.redisson {
+            self.routes.detection.note_growing_lease();
+        } else {
+            self.routes.detection.note_lease(lease);
+        }
+    }
+
+    fn needs_grown_lease(&self, keys: &Keys) -> bool {
+        let routes = &self.routes;
+        // A client that does not wait for replicas does not count them, but Sentinels and clusters list them.
+        let has_listed_replicas = || {
+            let in_cluster = routes.map.borrow().owner(keys).and_then(|shard| *shard.replicas.lock());
+            in_cluster.unwrap_or_else(|| routes.sentinels.borrow().most_replicas()) > 0
+        };
+        !routes.connector.config.redisson
+            && !slow_failover::is_known_to_be_fast(routes)
+            && (self.status(keys).replicas.is_some() || has_listed_replicas())
     }
 
     fn note_vanished_hold(&self, keys: &Keys) {

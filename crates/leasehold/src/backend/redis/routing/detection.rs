@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
+use crate::types::failover::{GROWN_LEASE, HeldBy};
+
 #[derive(Default)]
 pub(super) struct Detection {
     times: watch::Sender<Times>,
@@ -14,8 +16,10 @@ pub(super) struct Detection {
 
 #[derive(Clone, Copy, Default)]
 struct Times {
-    /// The shortest renewed lease that the client has used.
+    /// The shortest renewed lease that the client has used, of those that cannot grow.
     lease: Option<Duration>,
+    /// The client has used a lease that can grow.
+    has_growing_lease: bool,
     /// The longest timeout for detecting a failure that a server has reported.
     timeout: Option<Duration>,
 }
@@ -25,6 +29,16 @@ impl Detection {
         if self.times.borrow().lease.is_none_or(|shortest| lease < shortest) {
             self.times.send_modify(|times| times.lease = Some(times.lease.unwrap_or(lease).min(lease)));
         }
+    }
+
+    pub(super) fn note_growing_lease(&self) {
+        if !self.times.borrow().has_growing_lease {
+            self.times.send_modify(|times| times.has_growing_lease = true);
+        }
+    }
+
+    pub(super) fn timeout(&self) -> Option<Duration> {
+        self.times.borrow().timeout
     }
 
     pub(super) fn shortest_lease(&self) -> Option<Duration> {
@@ -37,16 +51,21 @@ impl Detection {
 
     /// Waits until the client has used a renewed lease.
     pub(super) async fn first_lease(&self) {
-        drop(self.times.subscribe().wait_for(|times| times.lease.is_some()).await);
+        drop(self.times.subscribe().wait_for(|times| times.lease.is_some() || times.has_growing_lease).await);
     }
 
-    /// Waits until a lease is shorter than `needed` returns for the timeout. Returns that lease and the timeout.
+    /// Waits until a lease is too short for the `outage` that follows from the timeout. Returns that lease and the timeout.
     pub(super) async fn conflict(
         &self,
-        needed: impl Fn(Duration) -> Duration,
+        held_by: HeldBy,
+        outage: impl Fn(Duration) -> Duration,
     ) -> Option<(Duration, Duration)> {
         let conflict = |times: &Times| {
-            times.lease.zip(times.timeout).filter(|(lease, timeout)| *lease < needed(*timeout))
+            let timeout = times.timeout?;
+            let outage = outage(timeout);
+            let is_grown_too_short = times.has_growing_lease && outage > held_by.outage_with_grown_lease();
+            let too_short = times.lease.filter(|lease| *lease < held_by.lease(outage));
+            Some((too_short.or(is_grown_too_short.then_some(GROWN_LEASE))?, timeout))
         };
         let times = *self.times.subscribe().wait_for(|times| conflict(times).is_some()).await.ok()?;
         conflict(&times)

@@ -11,7 +11,7 @@ use crate::backend::api::BackendError;
 use crate::backend::redis::codec::cluster::field;
 use crate::backend::redis::conn::connection::to_bytes;
 use crate::types::failover::{Detector, LOST_REPLICA_PAUSE};
-use crate::types::{AckPolicy, Topology};
+use crate::types::{AckPolicy, Topology, limits};
 
 /// The delay before a cluster's setting is requested again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -33,24 +33,44 @@ pub(super) fn warn_of_short_lease(routes: &Routes, replicas: impl FnOnce() -> Op
 /// Completes after the warning, and may never complete.
 pub(super) async fn warn_if_slow(routes: &Routes) {
     let config = &routes.connector.config;
-    let detector = if config.topology == Topology::Sentinel { Detector::Sentinel } else { Detector::Cluster };
+    let detector = detector(routes);
     let setting = detector.setting();
     if detector == Detector::Cluster {
         routes.detection.first_lease().await;
         let Some(timeout) = read_from_cluster(routes, setting).await else { return };
         routes.detection.note_time(timeout);
     }
-    let rejoin = config.ack.fixed().is_some_and(|ack| ack.replicas > 0).then(|| detector.rejoin(None));
     let held_by = config.held_by;
-    let needed = move |timeout: Duration| held_by.lease(detector.outage(timeout, rejoin));
-    let Some((lease, timeout)) = routes.detection.conflict(needed).await else { return };
-    let advice = held_by.advice(needed(timeout));
+    let conflict = routes.detection.conflict(held_by, |timeout| outage(routes, timeout));
+    let Some((lease, timeout)) = conflict.await else { return };
+    let advice = held_by.advice(held_by.lease(outage(routes, timeout)));
     warn!(
         ?lease,
         "a failover takes too long for this lease, so a crash of the primary can end its holds: {setting} is {}; \
          lower it, or use {advice}",
         timeout.as_millis(),
     );
+}
+
+/// Returns `true` if the deployment has reported a timeout with which the default lease need not grow.
+pub(super) fn is_known_to_be_fast(routes: &Routes) -> bool {
+    let held_by = routes.connector.config.held_by;
+    routes.detection.timeout().is_some_and(|timeout| held_by.lease(outage(routes, timeout)) <= limits::LEASE)
+}
+
+fn detector(routes: &Routes) -> Detector {
+    if routes.connector.config.topology == Topology::Sentinel {
+        Detector::Sentinel
+    } else {
+        Detector::Cluster
+    }
+}
+
+/// Returns how long a crash of a primary stops this client's renewals, given the detector's `timeout`.
+fn outage(routes: &Routes, timeout: Duration) -> Duration {
+    let detector = detector(routes);
+    let is_strict = routes.connector.config.ack.fixed().is_some_and(|ack| ack.replicas > 0);
+    detector.outage(timeout, is_strict.then(|| detector.rejoin(None)))
 }
 
 /// Only the default user asks. The documented ACL rule denies `CONFIG`, and each denial would enter the ACL log.

@@ -131,7 +131,7 @@ async fn frozen_server_does_not_block_close() {
     client.ensure_subscribed().await;
     let (owner, _) = client.hold(&keys).await;
     server.pause().await;
-    let batch = [Renew { keys: keys.clone(), owner, lease: LEASE, track: true }];
+    let batch = [Renew { keys: keys.clone(), owner, lease: LEASE, records_lease: false, track: true }];
     let mut call = client.server.renew(&batch, TIMEOUT.into());
     start(&mut call);
     client.server.close(TIMEOUT).await;
@@ -165,7 +165,8 @@ async fn command_connection_with_full_buffers_is_replaced() {
     let (owner, _) = client.hold(&keys).await;
     relay.conn(0).pause(Direction::Both);
     let long = super::keys(&server, &"n".repeat(400));
-    let renewal = |keys: &Keys| Renew { keys: keys.clone(), owner, lease: LEASE, track: true };
+    let renewal =
+        |keys: &Keys| Renew { keys: keys.clone(), owner, lease: LEASE, records_lease: false, track: true };
     let batch: Vec<Renew> = (0..1_000).map(|_| renewal(&long)).collect();
     futures_util::future::join_all((0..60).map(|_| client.server.renew(&batch, SHORT.into()))).await;
     wait_until_renewable(&client, &keys, owner).await;

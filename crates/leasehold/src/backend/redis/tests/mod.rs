@@ -156,7 +156,7 @@ impl Client {
     }
 
     async fn renew(&self, keys: &Keys, owner: OwnerId, lease: Duration) -> Result<Ownership, BackendError> {
-        let batch = [Renew { keys: keys.clone(), owner, lease, track: true }];
+        let batch = [Renew { keys: keys.clone(), owner, lease, records_lease: false, track: true }];
         self.server.renew(&batch, TIMEOUT.into()).await?.remove(0)
     }
 

@@ -20,7 +20,7 @@ async fn bad_key_does_not_fail_the_rest_of_the_batch() {
     let lease = Duration::from_secs(60);
     let batch: Vec<Renew> = [&string, &held, &taken, &absent, &hash, &held]
         .into_iter()
-        .map(|keys| Renew { keys: keys.clone(), owner, lease, track: true })
+        .map(|keys| Renew { keys: keys.clone(), owner, lease, records_lease: false, track: true })
         .collect();
     let replies: Vec<Ownership> =
         client.server.renew(&batch, TIMEOUT.into()).await.unwrap().into_iter().map(Result::unwrap).collect();

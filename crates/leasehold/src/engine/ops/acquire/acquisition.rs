@@ -19,7 +19,7 @@ use crate::engine::state::{
     CountedAges, Evidence, Hold, HolderKey, LeaveCause, Nesting, Record, Spec, TRACKING_DELAY, Unserved,
     UnservedCall, Weight,
 };
-use crate::lease::{self, Schedule};
+use crate::lease;
 use crate::types::{Busy, Error, ErrorKind, Phase};
 
 /// The result of an acquisition.
@@ -105,9 +105,9 @@ impl<'a> Acquisition<'a> {
         pending: PendingAcquire,
     ) -> Result<Self, Error> {
         context.ensure_not_forked()?;
-        if spec.lease_kind == lease::LeaseKind::Renewed {
-            // The backend warns if a failover would outlast this lease.
-            context.backend.note_renewed_lease(spec.lease);
+        // The backend warns if a failover would outlast this lease. If `max_hold` has capped it, a longer one cannot help.
+        if spec.lease_kind == lease::LeaseKind::Renewed && spec.lease == spec.uncapped_lease {
+            context.backend.note_renewed_lease(spec.lease, spec.lease_may_grow);
         }
         let started = context.now();
         context.release_delays.lock().note_call(&spec.keys, started);
@@ -455,7 +455,7 @@ impl<'a> Acquisition<'a> {
         // True if the hold needs attention before the renewal task plans to wake.
         let wake_renewal = table.insert_hold(Hold {
             record: record.clone(),
-            schedule: Schedule::new(spec.lease_kind, spec.lease, first_renewal, deadline),
+            schedule: spec.schedule(now, first_renewal, deadline),
             unclaimed: matches!(next, NextRequest::Claim(_)).then(|| spec.clone()),
             // The renewal task sets this when it starts tracking the hold.
             tracked: false,

@@ -364,7 +364,7 @@ impl CrowdState {
             && is_queued
             && !busy.is_foreign()
         {
-            self.status.blocked_until = *at + remaining.min(lease::claim_time(self.spec.lease));
+            self.status.blocked_until = *at + remaining.min(lease::claim_time(self.spec.uncapped_lease));
         }
         self.status.sighting = Some(sighting.clone());
         self.status.needs_reply = false;

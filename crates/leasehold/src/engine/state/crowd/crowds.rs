@@ -16,7 +16,7 @@ use crate::backend::api::Share;
 use crate::base::warning_limit::WarningLimit;
 use crate::base::{Keys, Moment, panic};
 use crate::engine::state::spec::Spec;
-use crate::lease::LeaseKind;
+use crate::lease::{LeaseKind, claim_time};
 
 /// The options that a delegate sends to the server, and that its calls must therefore share. The label is not among them,
 /// because a claim replaces it. A claim cannot remove it, though.
@@ -25,6 +25,7 @@ struct Terms {
     keys: Keys,
     share: Share,
     lease: Duration,
+    claim_time: Duration,
     is_fixed: bool,
     max_waiters: u32,
     is_anonymous: bool,
@@ -36,6 +37,7 @@ impl Terms {
             keys: spec.keys.clone(),
             share: spec.share,
             lease: spec.lease,
+            claim_time: claim_time(spec.uncapped_lease),
             is_fixed: spec.lease_kind == LeaseKind::Fixed,
             max_waiters: spec.max_waiters,
             is_anonymous: spec.holder_info.is_empty(),

@@ -49,7 +49,7 @@ impl Request {
             owner: self.owner,
             lease: spec.lease,
             // The length of a grant to this owner. It is longer for a distant server, to leave time for the claim.
-            claim_lease: lease::claim_time_at(spec.lease, self.round_trip),
+            claim_lease: lease::claim_time_at(spec.uncapped_lease, self.round_trip),
             mode: self.mode,
             max_recheck_delay: self.policy.liveness_interval(),
             max_waiters: spec.max_waiters,

@@ -96,7 +96,7 @@ impl Waitlist {
         self.locks.insert(
             &pending.spec.keys,
             position(pending.ticket, owner),
-            lease::claim_time(pending.spec.lease),
+            lease::claim_time(pending.spec.uncapped_lease),
         );
         self.update(owner, PendingAcquire::become_waiter);
     }
@@ -350,7 +350,7 @@ impl Waitlist {
             && pending.win().is_some_and(Win::is_hold)
             && let Some(lock) = self.locks.get_mut(&pending.spec.keys)
         {
-            lock.callers.note_grant(now + lease::claim_time(pending.spec.lease) / 2);
+            lock.callers.note_grant(now + lease::claim_time(pending.spec.uncapped_lease) / 2);
         }
     }
 
@@ -371,7 +371,12 @@ impl Waitlist {
         now: Moment,
         margin: Duration,
     ) -> Option<EarlyStart> {
-        self.locks.get_mut(&spec.keys)?.anchors.early_start(grant, lease::claim_time(spec.lease), now, margin)
+        self.locks.get_mut(&spec.keys)?.anchors.early_start(
+            grant,
+            lease::claim_time(spec.uncapped_lease),
+            now,
+            margin,
+        )
     }
 
     /// Returns an owner to `Waiting`, after a failure or a win that its caller could not use.
@@ -507,7 +512,7 @@ impl Waitlist {
     pub(crate) fn remove(&mut self, owner: u64) -> Option<Box<PendingAcquire>> {
         let pending = self.owners.remove(&owner)?;
         if pending.is_waiter() {
-            let claim_time = lease::claim_time(pending.spec.lease);
+            let claim_time = lease::claim_time(pending.spec.uncapped_lease);
             self.locks.remove(&pending.spec.keys, position(pending.ticket, owner), claim_time);
         }
         Some(pending)

@@ -7,7 +7,7 @@ fn batch_sizes(holds: impl IntoIterator<Item = (Kind, u64)>) -> Vec<(u128, usize
     let command_timeout = Duration::from_secs(2);
     let request = |(kind, lease)| {
         let keys = Keys::new("", "a").unwrap().of_kind(kind);
-        Renew { keys, owner, lease: Duration::from_millis(lease), track: true }
+        Renew { keys, owner, lease: Duration::from_millis(lease), records_lease: false, track: true }
     };
     let unsent = Unsent::new(command_timeout);
     let tickets = unsent.add_by(holds.into_iter().map(request).collect(), |_| Scope::Server);

@@ -19,6 +19,28 @@ fn max_hold_ends_a_hung_hold_and_admits_the_next() {
 }
 
 #[test]
+fn max_hold_caps_a_renewed_lease() {
+    on_each_backend(async |one, _| {
+        let lock = |name| one.lock(name).unwrap().max_hold(SECOND * 10).unwrap();
+        let long = SECOND * 100;
+        for (lock, lease) in [
+            (Ok(lock("default")), SECOND * 16),
+            (lock("long").renewed(long), SECOND * 16),
+            (lock("short").renewed(SECOND * 9), SECOND * 9),
+            (lock("reserved").min_hold(SECOND * 20), SECOND * 20),
+            (lock("raised").renewed(long).unwrap().max_hold(long), long),
+            (lock("fixed").fixed(long), long),
+        ] {
+            let lock = lock.unwrap();
+            let guard = hold(&lock).await;
+            assert!(ttl(&lock).await.abs_diff(lease) <= SOON, "{lock:?}");
+            guard.extend_to(long * 2).await.unwrap();
+            assert!(ttl(&lock).await > long, "{lock:?}");
+        }
+    });
+}
+
+#[test]
 fn max_hold_is_not_moved_by_extension_or_reentry() {
     Rig::run(async |rig| {
         let guard =

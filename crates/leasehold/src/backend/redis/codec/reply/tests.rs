@@ -85,7 +85,13 @@ fn metadata_items_are_found_among_malformed_ones() {
 
 #[test]
 fn renewal_with_the_wrong_number_of_results_fails() {
-    let holds = [(); 2].map(|()| Renew { keys: keys(Kind::Lock), owner: OWNER, lease: LEASE, track: false });
+    let holds = [(); 2].map(|()| Renew {
+        keys: keys(Kind::Lock),
+        owner: OWNER,
+        lease: LEASE,
+        records_lease: false,
+        track: false,
+    });
     for count in 1..=3 {
         let metadata = vec!["t7"; count];
         for value in [array(&metadata), metadata.join("\n").into()] {

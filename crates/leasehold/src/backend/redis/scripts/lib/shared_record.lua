@@ -308,12 +308,12 @@ end
 
 -- Extends a hold or grant to `lease` ms from now, or from its start if `fixed`, and marks it as claimed. Never shortens
 -- it. `who` replaces the holder's description unless it is nil. `order` is the size key of numbered permits, or nil.
--- Returns one of:
+-- `grown` replaces the lease in the metadata unless it is nil. Returns one of:
 --   {'yes', metadata, remaining}
 --   {'no', 'absent' | 'foreign'}
 --   {'err', message}
 -- An expired hold is not revived even if its field still exists, because its share may have been granted again.
-local function extend_hold(name, order, owner, lease, now, fixed, who)
+local function extend_hold(name, order, owner, lease, now, fixed, who, grown)
   local values = redis.pcall('HMGET', name, owner)
   local hold = parse_hold(values[1])
   if not hold or hold.expires <= now then
@@ -335,6 +335,7 @@ local function extend_hold(name, order, owner, lease, now, fixed, who)
     ttl = fixed_lease_left(lease, hold.since, now)
   end
   hold.state, hold.expires, hold.who = 'h', math.max(hold.expires, now + ttl * 1000), who or hold.who
+  hold.lease = grown or hold.lease
   local remaining = ms_until(hold.expires, now)
   -- The first write. A full server accepts PEXPIRE, and then the HSET.
   local extended = expire_later(name, remaining, redis.pcall)

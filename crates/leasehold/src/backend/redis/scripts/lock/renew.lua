@@ -2,7 +2,8 @@
 --
 -- Rust  codec::request::renew, codec::reply::renew
 -- KEYS  the name of each lock
--- ARGV  client, the owners' numbers as one string, and the lease (ms), either once for all locks or once for each
+-- ARGV  client, the owners' numbers as one string, and the lease (ms), either once for all locks or once for each.
+--       A lease with a leading + has grown, and replaces the one in the metadata.
 -- Replies
 --   a string with one line of metadata per lock, if all were extended to the lease
 --   otherwise a list with one of these per lock:
@@ -20,12 +21,18 @@ local replies, i, all_extended = {}, 0, true
 for owner_number in string.gmatch(owner_numbers, '%d+') do
   i = i + 1
   local name, owner, lease = KEYS[i], owner_prefix .. owner_number, ARGV[ARGS_BEFORE_LEASES + i] or first_lease
+  local grown = string.match(lease, '^%+(%d+)')
+  lease = grown or lease
   -- Check the owner before reading f, because a foreign hash may have a field f of any size.
   local holds = redis.pcall('HEXISTS', name, owner)
   local extended = false
   if holds == 1 then
     local metadata = redis.call('HGET', name, 'f') or ''
     extended = expire_later(name, lease, redis.pcall)
+    if grown and type(extended) ~= 'table' and string.match(metadata, ' l(%d+)') ~= grown then
+      metadata = string.gsub(metadata, ' l%d+', ' l' .. grown, 1)
+      redis.call('HSET', name, 'f', metadata)
+    end
     if extended == 1 then
       -- Fast path. A table per lock would cost both the server and the client more.
       replies[i] = metadata

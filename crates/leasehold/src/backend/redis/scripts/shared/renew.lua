@@ -18,6 +18,7 @@ for owner_number in string.gmatch(owner_numbers, '%d+') do
   i = i + 1
   local owner, lease = owner_prefix .. owner_number, ARGV[ARGS_BEFORE_LEASES + i] or first_lease
   local name, size_key = KEYS[i], KEYS[hold_count + i]
-  replies[i] = extend_hold(name, size_key, owner, lease, now, false, nil)
+  local grown = string.match(lease, '^%+(%d+)')
+  replies[i] = extend_hold(name, size_key, owner, grown or lease, now, false, nil, grown)
 end
 return replies

@@ -240,7 +240,8 @@ impl Run<'_> {
             let claim = Claim { keys: &self.keys, owner, lease: LONG, fixed: false, holder_info: "wclaimed" };
             server.claim(claim, CALL_TIMEOUT.into()).await.map_err(describe)?.body
         } else {
-            let batch = [Renew { keys: self.keys.clone(), owner, lease: LONG, track: true }];
+            let batch =
+                [Renew { keys: self.keys.clone(), owner, lease: LONG, records_lease: false, track: true }];
             server.renew(&batch, CALL_TIMEOUT.into()).await.map_err(describe)?.remove(0).map_err(describe)?
         };
         if let Ownership::Held { token, .. } = actual {

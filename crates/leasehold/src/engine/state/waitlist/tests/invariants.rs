@@ -30,7 +30,8 @@ impl Waitlist {
         let mut timers = BTreeSet::new();
         for (keys, waiters) in expected {
             let lock = self.locks.get(keys).unwrap();
-            let claim_times = waiters.iter().map(|(owner, pending)| (claim_time(pending.spec.lease), *owner));
+            let claim_times =
+                waiters.iter().map(|(owner, pending)| (claim_time(pending.spec.uncapped_lease), *owner));
             assert_eq!(lock.claim_times, claim_times.collect(), "a lock knows all its waiters");
             let waiting = waiters.iter().filter(|(_, pending)| pending.is_waiting());
             let positions = waiting.map(|(owner, pending)| position(pending.ticket, *owner));

@@ -7,6 +7,7 @@ mod changes;
 mod cost;
 mod falling;
 mod first_count;
+mod growth;
 mod leases;
 mod restricted;
 mod rising;
