@@ -105,8 +105,8 @@ fn announcer(settings: &Settings, server: &ConnectionInfo) -> String {
         _ => ("the cluster", "cluster-announce-ip and cluster-announce-port"),
     };
     format!(
-        "; {announcer} at {} announces this address: if that server is running, announce a reachable one with \
-         {remedy}, or {}",
+        "; if that server has failed, try again after the failover; {announcer} at {} announces this address: if that \
+         server is running, announce a reachable one with {remedy}, or {}",
         url.address(),
         exit::NETWORK_ADVICE
     )

@@ -11,4 +11,6 @@ pub(crate) fn assert_explained(error: &leasehold::Error, announcer: &str, remedy
     for part in [&format!("127.0.0.1:{CLOSED_PORT}"), announcer, remedy, "map_address"] {
         assert!(error.to_string().contains(part), "{part}: {error}");
     }
+    let text = error.to_string();
+    assert!(text.split_once("failover").is_some_and(|(_, rest)| rest.contains(announcer)), "{error}");
 }

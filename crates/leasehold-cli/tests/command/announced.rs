@@ -9,7 +9,8 @@ async fn assert_explained(url: &str, prefix: &str, name: &str, announcer: &str, 
         let output = execute(&mut leasehold_at(url, prefix, arguments)).await;
         let text = format!("{}{}", output.out, output.err);
         assert_ne!(output.code, Some(0), "{arguments:?}: {output:?}");
-        assert!(text.contains(announcer) && text.contains(remedy), "{arguments:?}: {output:?}");
+        let (_, advice) = text.split_once("try again after the failover").unwrap_or_default();
+        assert!(advice.contains(announcer) && advice.contains(remedy), "{arguments:?}: {output:?}");
         assert!(!text.contains("map_address"), "{arguments:?}: {output:?}");
     };
     futures_util::future::join_all(

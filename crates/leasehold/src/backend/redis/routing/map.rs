@@ -208,6 +208,7 @@ impl Routes {
 
     /// Adds who announced a shard's address and the remedy, if the error is that the client has never reached it.
     pub(super) fn name_announcer(&self, shard: &Shard, error: BackendError) -> BackendError {
+        const FAILOVER: &str = "if that server has failed, try again after the failover";
         if let (Some(sentinel), Some((cause, _))) =
             (shard.sentinel.get(), error.message.split_once(USE_LISTED_NAME))
         {
@@ -241,12 +242,12 @@ impl Routes {
         let cause = error.message.split("; ").next().unwrap_or_default();
         let message = if shard.endpoint.as_ref().is_ok_and(|used| used.address() != announced.to_string()) {
             format!(
-                "{cause}; {announcer} announces {announced}, and `map_address` returned this address for it"
+                "{cause}; {FAILOVER}; {announcer} announces {announced}, and `map_address` returned this address for it"
             )
         } else {
             format!(
-                "{cause}; {announcer} announces this address: if that server is running, announce a reachable one \
-                 with {settings}, or translate it with `ClientBuilder::map_address`"
+                "{cause}; {FAILOVER}; {announcer} announces this address: if that server is running, announce a \
+                 reachable one with {settings}, or translate it with `ClientBuilder::map_address`"
             )
         };
         BackendError { message, ..error }
