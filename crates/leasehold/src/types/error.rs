@@ -102,9 +102,10 @@ impl fmt::Display for Phase {
 /// The message names the lock and the cause, and never contains a password. Its wording can change between
 /// versions, so match on [`kind`](Self::kind) instead.
 ///
-/// The [`source`](std::error::Error::source) of a loss is its [`LostReason`], and that of a failed connection is an
-/// [`io::Error`]. For a TLS failure, it has the kind [`InvalidData`](io::ErrorKind::InvalidData) and names the error of
-/// rustls, such as `InvalidCertificate(UnknownIssuer)`.
+/// The [`source`](std::error::Error::source) of a failed connection is an [`io::Error`]. For a TLS failure, it has the
+/// kind [`InvalidData`](io::ErrorKind::InvalidData) and names the error of rustls, such as
+/// `InvalidCertificate(UnknownIssuer)`. A loss has no source. Its reason is in the message, and in
+/// [`lost_reason`](Self::lost_reason).
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
@@ -368,9 +369,8 @@ impl fmt::Debug for Error {
 impl std::error::Error for Error {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         match self.0.detail.as_ref()? {
-            Detail::Lost(reason) => Some(reason),
             Detail::Io(cause) => Some(&cause.0),
-            Detail::OtherKind(_) | Detail::Busy(_) => None,
+            Detail::Lost(_) | Detail::OtherKind(_) | Detail::Busy(_) => None,
         }
     }
 }

@@ -16,3 +16,10 @@ fn mentions_a_possible_change_only_if_the_request_may_have_run() {
     assert!(!Error::invalid("x").may_have_changed_server());
     assert_eq!(Error::lost(LostReason::Gone).lost_reason(), Some(LostReason::Gone));
 }
+
+#[test]
+fn a_loss_has_its_reason_in_the_message_and_not_as_its_source() {
+    let error = Error::lost(LostReason::Gone);
+    assert!(error.to_string().contains(&LostReason::Gone.to_string()));
+    assert!(std::error::Error::source(&error).is_none());
+}
