@@ -10,6 +10,7 @@ use crate::runtime::runtime;
 use crate::settings::Settings;
 use crate::{
     args, doctor, evict, exit, fence, generate, hold, inspect, log, pause, platform, redact, retry, run,
+    unexpanded,
 };
 
 pub(crate) fn main() -> ExitCode {
@@ -47,6 +48,7 @@ pub(crate) fn main() -> ExitCode {
 fn dispatch(cli: &Cli, matches: &clap::ArgMatches) -> ExitResult {
     let with_settings = |subcommand: &dyn Fn(&Settings) -> ExitResult| {
         let settings = Settings::new(&cli.server, matches)?;
+        unexpanded::check(cli, &settings.prefix)?;
         subcommand(&settings).map_err(|failure| settings.explain(failure))
     };
     match &cli.command {

@@ -45,6 +45,7 @@ cfg_if::cfg_if! {
         mod settings;
         mod slot_name;
         mod text;
+        mod unexpanded;
 
         fn main() -> ExitCode {
             dispatch::main()

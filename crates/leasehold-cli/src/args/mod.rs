@@ -88,6 +88,10 @@ fn has_hand_off_with_hyphen() -> bool {
 /// string. A lock name, pattern or prefix is refused if it begins or ends with white space or a byte order mark. The
 /// carriage return from a file with CRLF line ends counts as white space.
 ///
+/// `run`, `cron`, `acquire`, `pause`, `retry` and `fence raise` refuse a variable that was not expanded: `${NAME}` or
+/// `$(NAME)` in a name, prefix or slot, and `$NAME` in a slot. They also refuse a prefix that has a comment or begins with a
+/// quote, unless it comes from the configuration file.
+///
 /// Formats of files:
 ///
 /// Password files and the configuration file are UTF-8. Certificates and keys are PEM with real line breaks, and may be

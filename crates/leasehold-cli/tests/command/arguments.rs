@@ -156,6 +156,50 @@ async fn a_name_with_invisible_padding_is_refused_by_every_subcommand() {
 }
 
 #[tokio::test]
+async fn a_variable_that_was_not_expanded_is_refused_unless_the_subcommand_inspects_or_releases() {
+    let server = Server::start().await;
+    for line in [
+        "run job-${STAGE} true",
+        "run job --prefix $(STAGE): true",
+        "run job --slot=${APP_VERSION:-1} --retention=1d true",
+        "run job --slot=$(VERSION) --retention=1d true",
+        "run job --slot=v$VERSION --retention=1d true",
+        "retry job --slot=$version",
+        "cron ${JOB} @daily true",
+        "acquire $(JOB)",
+        "pause ${JOB}",
+        "fence raise ${JOB} --at-least 1",
+    ] {
+        assert_usage_error(&server, line, "not expanded").await;
+    }
+    for name in ["lock:gpus#2", "build #42", "Outer$Inner", "$JOB"] {
+        let slot = name.trim_start_matches('$');
+        let output =
+            execute(&mut leasehold(&server, &["run", name, "--slot", slot, "--retention=1d", "true"])).await;
+        assert_eq!(output.code, Some(0), "{name}: {output:?}");
+    }
+    let _guard = client(&server).await.lock("${JOB}").unwrap().acquire().await.unwrap();
+    for line in ["show ${JOB}", "force-release ${JOB} --seen"] {
+        assert_eq!(call(&server, line).await.code, Some(0), "{line}");
+    }
+}
+
+#[tokio::test]
+async fn a_prefix_with_a_comment_or_a_quote_is_refused_unless_the_subcommand_inspects() {
+    let server = Server::start().await;
+    for (prefix, cause) in
+        [("production:   # or staging", "comment"), ("# none", "comment"), ("\"a:\";", "quote")]
+    {
+        let output =
+            execute(leasehold(&server, &["run", "job", "true"]).env("LEASEHOLD_PREFIX", prefix)).await;
+        assert!(output.code == Some(64) && output.err.contains(cause), "{prefix}: {output:?}");
+    }
+    let prefix = format!("{}   # or staging", server.prefix());
+    let output = execute(leasehold(&server, &["show", "job"]).env("LEASEHOLD_PREFIX", prefix)).await;
+    assert_eq!(output.code, Some(1), "{output:?}");
+}
+
+#[tokio::test]
 async fn no_unit_of_time_is_taken_for_another() {
     let server = Server::start().await;
     for (ttl, millis) in [("30S", "30000"), ("1H", "3600000"), ("PT30S", "30000"), ("PT5M", "300000")] {
