@@ -26,7 +26,7 @@ async fn hang(token: &OnceLock<CancellationToken>, held: Held) -> Result<(), Str
 
 type Call = for<'a> fn(&'a Client, &'a OnceLock<CancellationToken>) -> LocalBoxFuture<'a, ()>;
 
-/// Each call that runs work under the lock `a`, and whether dropping it is a likely mistake, which delays the release.
+/// Each call that runs work under the lock `a`, and whether dropping it is a likely mistake, which is reported.
 fn calls() -> [(&'static str, Call, bool); 5] {
     let run: Call = |client, token| {
         async { drop(client.lock("a").unwrap().run(|held| hang(token, held)).await) }.boxed_local()
@@ -66,8 +66,30 @@ async fn dropped_call_cancels_the_token_and_releases_the_lock() {
         assert!(timeout(SECOND * 5, call(&client, &token)).await.is_err());
         // No other task has run since the drop, so the release has not been sent yet.
         assert!(token.get().unwrap().is_cancelled(), "{name}");
-        assert_eq!(seconds_to_acquire(&rival).await, u64::from(is_reported), "{name}");
+        assert_eq!(seconds_to_acquire(&rival).await, 1, "{name}");
         assert_eq!(log.containing("`run_spawned`").len(), usize::from(is_reported), "{name}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn call_that_is_dropped_by_an_enclosing_loss_is_delayed_without_the_warning() {
+    for uses_timeout in [false, true] {
+        let log = Log::capture();
+        let store = Store::new();
+        let client = store.client();
+        let permit = client.semaphore("pool", 1).unwrap().acquire().await.unwrap();
+        let lock = client.lock("a").unwrap();
+        let work = lock.run(async |_| {
+            assert!(store.delete("pool"));
+            pending::<()>().await;
+        });
+        if uses_timeout {
+            permit.timeout(work).await.unwrap_err();
+        } else {
+            permit.run(|_| work).await.unwrap_err();
+        }
+        assert_eq!(seconds_to_acquire(&store.client().lock("a").unwrap()).await, 1);
+        assert_eq!(log.containing("`run_spawned`"), [""; 0]);
     }
 }
 

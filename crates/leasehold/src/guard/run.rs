@@ -3,11 +3,12 @@
 use std::pin::pin;
 use std::slice;
 
+use futures_util::future::{Fuse, FutureExt as _};
 use tracing::Instrument as _;
 
 use super::held::Held;
 use super::multi::{AllGuard, AllHeld};
-use super::scope::Scope;
+use super::scope::{self, Scope};
 use super::single::Guard;
 use super::spawn::{spawn, while_scope_is_held};
 use super::work::{Executing, while_held};
@@ -45,7 +46,12 @@ impl Held {
     /// This method is cancel safe if `work` is.
     pub async fn timeout<F: Future>(&self, work: F) -> Result<F::Output, LostReason> {
         let _executing = Executing::begin(vec![self.clone()], WorkKind::Interruptible, None);
-        while_held(pin!(work), || self.state(), self.ended()).await
+        let mut work = pin!(work.fuse());
+        let result = while_held(work.as_mut(), || self.state(), self.ended()).await;
+        if result.is_err() {
+            scope::drop_under(self, || work.set(Fuse::terminated()));
+        }
+        result
     }
 }
 

@@ -10,7 +10,7 @@ use std::task::{Context, Poll};
 use pin_project_lite::pin_project;
 
 use super::held::Held;
-use crate::base::Keys;
+use crate::base::{HoldState, Keys};
 use crate::engine::{Driver, Nesting};
 
 thread_local! {
@@ -258,6 +258,20 @@ pub(super) fn innermost_view(held: &Held) -> Held {
 
 fn innermost(matches: impl Fn(&Held) -> bool) -> Option<Held> {
     CURRENT.with_borrow(|scope| scope.holds().rev().find(|held| matches(held)).cloned())
+}
+
+/// Returns whether this thread is running, polling or dropping work under a hold that is lost.
+pub(super) fn has_lost_hold() -> bool {
+    // `Held::state` could log the loss, which must not happen in a destructor or while the scope is borrowed.
+    let is_lost = |held: &Held| matches!(held.record.state(held.driver.context.now()), HoldState::Lost(_));
+    CURRENT.with_borrow(|scope| scope.0.iter().any(|entry| is_lost(&entry.held)))
+}
+
+/// Runs `drop_work`, which drops the work of `held` after its end. The calls in that work can then see the cause.
+pub(super) fn drop_under(held: &Held, drop_work: impl FnOnce()) {
+    let mut scope = Scope::current();
+    scope.0.push(Entry { held: held.clone(), reentry: Reentry::Off, is_dropped: true });
+    scope.enter(drop_work);
 }
 
 /// Returns whether this thread is running or polling work under `held`. Work that it is dropping does not count.

@@ -7,6 +7,7 @@ use std::task::Poll;
 use futures_util::FutureExt as _;
 
 use super::held::Held;
+use super::scope;
 use crate::base::{HoldState, LostReason};
 use crate::engine::{self, IfAbandoned, WorkKind};
 
@@ -48,6 +49,9 @@ impl Drop for Executing {
         if std::thread::panicking() {
             // A panic is reported anyway, and `run_spawned` would not have prevented it.
             abandoned = abandoned.map(|_| IfAbandoned::Release);
+        } else if abandoned == Some(IfAbandoned::ReleaseAndWarn) && scope::has_lost_hold() {
+            // The loss must stop this work. With `run_spawned`, it would continue without the enclosing hold.
+            abandoned = Some(IfAbandoned::ReleaseLater);
         }
         for Held { driver, record, .. } in &self.holds {
             if let Some(effect) = abandoned {

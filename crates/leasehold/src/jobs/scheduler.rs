@@ -21,7 +21,7 @@ use super::once::SlotRun;
 use super::open_slot::OpenSlot;
 use super::read::SCHEDULE_LOG;
 use crate::base::{Kind, panic};
-use crate::engine::{IfAbandoned, ensure_runtime};
+use crate::engine::{IfAbandoned, Patience, ensure_runtime};
 use crate::guard::{Guard, Held};
 use crate::job_records::{Once, Ran, Slot, SlotAttempt};
 use crate::primitives::{Lock, RwLock};
@@ -162,8 +162,8 @@ impl Scheduler {
     ///
     /// # Cancel safety
     ///
-    /// Cancelling drops `work`, cancels its [`cancellation_token`](Held::cancellation_token), and releases the lock in
-    /// the background, without the delay of [`Lock::run`]. A write that is in flight can arrive after the next holder has
+    /// Cancelling drops `work`, cancels its [`cancellation_token`](Held::cancellation_token), and releases the lock after
+    /// the same delay as [`Lock::run`], usually 1 s. A slower write can arrive after the next holder has
     /// started. An attempt that has started counts as failed, so prefer `shutdown`.
     pub async fn run<E, F, W>(mut self, shutdown: impl Future, mut work: F) -> Result<(), Error>
     where
@@ -260,9 +260,9 @@ impl Scheduler {
     {
         let attempt = &run.attempt.clone();
         let held = run.guard.held();
-        // Dropping the future is an ordinary way to end a loop, so `Release` frees the lock without the warning that
+        // Dropping the future is an ordinary way to end a loop, so `ReleaseLater` frees the lock without the warning that
         // `once` logs.
-        let mut running = pin!(run.execute(IfAbandoned::Release, |held| async move {
+        let mut running = pin!(run.execute(IfAbandoned::ReleaseLater, |held| async move {
             let work = async { work(held.clone(), attempt.clone()).await };
             // A panic becomes a failed attempt, so that it does not end the loop.
             describe(&held, AssertUnwindSafe(work).catch_unwind().await)
@@ -473,13 +473,14 @@ impl Scheduler {
     /// Waits for the lock or, if readers use the name, for the write side. Overlapping readers would never leave the
     /// name free for an exclusive lock.
     async fn acquire(&self, limit: Duration) -> Result<Guard, Error> {
-        let lock = &self.planner.lock;
-        match lock.max_wait(limit).acquire().await {
+        // `max_wait` would also shorten the delay of the release after dropped work.
+        let lock = Lock { patience: Patience::Limited(limit), ..self.planner.lock.clone() };
+        match lock.acquire().await {
             // The server has refused the exclusive lock because a read-write lock uses the name.
             Err(error) if error.other_kind() == Some(Kind::RwLock) => {
                 // This builds a read-write handle with the same name and options.
                 let keys = lock.spec.keys.clone().of_kind(Kind::RwLock);
-                RwLock::new(&lock.clone().with(|spec| spec.keys = keys)).max_wait(limit).write().await
+                RwLock::new(&lock.with(|spec| spec.keys = keys)).write().await
             }
             result => result,
         }

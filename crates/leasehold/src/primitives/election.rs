@@ -78,8 +78,8 @@ impl Election {
     ///
     /// # Cancel safety
     ///
-    /// Cancelling drops `work`, cancels its [`cancellation_token`](Held::cancellation_token), and resigns in the
-    /// background. A write that is in flight can arrive after the next leader has started, so fence it.
+    /// Cancelling drops `work`, cancels its [`cancellation_token`](Held::cancellation_token), and resigns after the
+    /// same delay as [`Lock::run`], usually 1 s. A slower write can arrive after the next leader has started, so fence it.
     pub async fn run<F, W>(&self, value: &str, mut work: F) -> Result<Done<W::Output>, Error>
     where
         F: FnMut(Held) -> W,
@@ -146,7 +146,7 @@ impl Election {
                 std::future::pending::<()>().await;
             }
         };
-        let work = leadership.guard.run_work(IfAbandoned::Release, || work(leadership.held()));
+        let work = leadership.guard.run_work(IfAbandoned::ReleaseLater, || work(leadership.held()));
         let result = tokio::select! {
             biased;
             result = panic::contain_async("leader", work) => result,

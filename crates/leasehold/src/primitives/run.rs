@@ -44,7 +44,7 @@ impl Lock {
     /// Cancelling drops `work`, cancels its [`cancellation_token`](Held::cancellation_token), and releases the lock 1 s
     /// later, so that a write which `work` has already sent can arrive first. **A slower write can arrive after the next holder
     /// has started.** The client counts such calls in the metric `leasehold_abandoned_work_total`, and logs a warning at most
-    /// once a minute.
+    /// once a minute. It does neither for a call that is dropped because an enclosing hold was lost.
     ///
     /// With [`max_wait`](Self::max_wait), the delay is at most half of that limit, so that waiters with the same limit
     /// still get the lock. With [`no_wait`](Self::no_wait), it is 1 s.

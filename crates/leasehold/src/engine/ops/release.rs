@@ -71,8 +71,8 @@ pub(crate) fn release_in_background(context: &Context, record: &Record) {
     // Report a loss that has not been noticed yet. That logs an event, and the `tracing` subscriber may panic.
     panic::contain("drop", || loss::hold_state(context, record));
     record.cancel_abandoned_work();
-    // `Some` if work under this hold was dropped before it completed. The value says whether to release the lock, to
-    // release it with a warning, or to let it expire.
+    // `Some` if work under this hold was dropped before it completed. The value says when to release the lock,
+    // and whether to log a warning.
     let abandoned = record.abandoned_work();
     if abandoned == Some(IfAbandoned::LeaveToExpire) {
         panic::contain("drop", || leave_after_shutdown(context, record));
@@ -80,8 +80,7 @@ pub(crate) fn release_in_background(context: &Context, record: &Record) {
     }
     // A hold that had already ended is not released by this drop, so it gets no warning.
     let Some(mut guard) = ReleaseGuard::begin(context, record) else { return };
-    let was_cancelled = abandoned == Some(IfAbandoned::ReleaseAndWarn);
-    if was_cancelled {
+    if matches!(abandoned, Some(IfAbandoned::ReleaseLater | IfAbandoned::ReleaseAndWarn)) {
         let now = context.now();
         let delay = context.release_delays.lock().delay(record, now);
         // A runtime that shuts down polls no work, so the delays of all its tasks count from the start of the shutdown.
@@ -89,7 +88,7 @@ pub(crate) fn release_in_background(context: &Context, record: &Record) {
     }
     // This passes the release to the cleanup task.
     drop(guard);
-    if was_cancelled {
+    if abandoned == Some(IfAbandoned::ReleaseAndWarn) {
         panic::contain("drop", || work::report_abandoned(context, record));
     }
 }

@@ -42,9 +42,12 @@ pub(crate) enum WorkKind {
 /// pieces of work were dropped, the last of their variants in this list applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum IfAbandoned {
-    /// Release the lock. This is the ordinary way to end a loop, and also applies to work that has panicked.
+    /// Release the lock at once. This applies to work that has panicked, for example.
     Release,
-    /// Release the lock after a [delay](super::release_delay), count the event and log a warning.
+    /// Release the lock after a [delay](super::release_delay). This applies to a loop, for which a drop is an ordinary
+    /// end, and to a call whose enclosing hold was lost.
+    ReleaseLater,
+    /// Like `ReleaseLater`, but also count the event and log a warning.
     ReleaseAndWarn,
     /// Leave the lock to expire. Spawned work is dropped only when its runtime shuts down, and its threads and
     /// requests may still have effects then.
