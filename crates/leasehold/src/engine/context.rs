@@ -185,6 +185,11 @@ impl Context {
         self.settings.is_reentrant && !keys.kind().has_permits()
     }
 
+    /// Returns how long the first pause at the server of `keys` has delayed a call since `started`.
+    pub(crate) fn first_pause_since(&self, keys: &Keys, started: Moment) -> Duration {
+        self.backend.status(keys).first_pause_between(started, self.now())
+    }
+
     /// Returns `true` once `close` has been called.
     pub(crate) fn is_closing(&self) -> bool {
         self.closing.is_cancelled()

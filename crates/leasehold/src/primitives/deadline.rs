@@ -21,11 +21,14 @@ impl<'a> Deadline<'a> {
         Self { lock, started: lock.driver.context.now() }
     }
 
-    /// Returns the remaining time, or `None` if there is no limit.
+    /// Returns the remaining time, or `None` if there is no limit. The first pause of a new client does not count.
     pub(crate) fn left(self) -> Option<Duration> {
-        Some(
-            self.lock.patience.max_wait()?.saturating_sub(self.lock.driver.context.now().since(self.started)),
-        )
+        let Lock { driver, spec, patience, .. } = self.lock;
+        let limit = patience.max_wait()?;
+        // The pause is read last, so that it covers all of `elapsed` if it is still running.
+        let elapsed = driver.context.now().since(self.started);
+        let pause = driver.context.first_pause_since(&spec.keys, self.started);
+        Some(limit.saturating_sub(elapsed.saturating_sub(pause)))
     }
 
     pub(crate) fn has_passed(self) -> bool {

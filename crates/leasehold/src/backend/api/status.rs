@@ -31,6 +31,9 @@ pub(crate) struct ShardStatus {
     pub(crate) run_id: Option<RunId>,
     /// Since when requests have gone to that process.
     pub(crate) run_id_since: Moment,
+    /// Acquisitions wait from `run_id_since` until this time, because the client's first connection has reached a server
+    /// that had only just started.
+    pub(crate) first_pause_end: Moment,
     /// The server has just restarted, so acquisitions are paused.
     pub(crate) has_restarted: bool,
     /// How many replicas must acknowledge a hold. `None` if the client knows of none that it should wait for.
@@ -49,6 +52,13 @@ pub(crate) struct ShardStatus {
     /// One script may use keys with different hash tags. A sharding proxy sends the whole call to the shard of
     /// its first key and reports no error, so this is true only for a server known to be a single process.
     pub(crate) can_mix_hash_tags: bool,
+}
+
+impl ShardStatus {
+    /// Returns how much of the first pause lies between two times. Calls do not count it towards their time limits.
+    pub(crate) fn first_pause_between(&self, start: Moment, end: Moment) -> Duration {
+        end.min(self.first_pause_end).since(start.max(self.run_id_since))
+    }
 }
 
 /// How waiters learn that they were granted a lock.

@@ -285,6 +285,7 @@ impl Backend for Quorum {
             tracks_changes: false,
             run_id: None,
             run_id_since: Moment::default(),
+            first_pause_end: Moment::default(),
             has_restarted: false,
             replicas: None,
             needs_no_ack: true,

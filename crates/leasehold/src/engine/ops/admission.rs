@@ -96,7 +96,10 @@ impl<'a> CallAdmission<'a> {
             return Ok(());
         };
         self.has_waited = true;
-        reconnect.await.map_err(|error| self.describe_refusal(error))
+        let started = self.context.now();
+        reconnect.await.map_err(|error| self.describe_refusal(error))?;
+        self.gives_up_at = self.gives_up_at + self.context.first_pause_since(&self.spec.keys, started);
+        Ok(())
     }
 
     /// Returns `true` if the window has room, in which case the caller must send its request at once.
@@ -113,6 +116,21 @@ impl<'a> CallAdmission<'a> {
     /// Waits for a connection and for room, after which the caller must send its request at once.
     pub(super) async fn admit_when_connected(&mut self) -> Result<(), BackendError> {
         self.until_connected().await?;
+        self.admit().await
+    }
+
+    /// Like [`admit_when_connected`](Self::admit_when_connected), for a request that only reads. It does not wait for the end
+    /// of a pause.
+    pub(super) async fn admit_read(&mut self) -> Result<(), BackendError> {
+        let timeout = self.context.settings.command_timeout;
+        if let Some(reconnect) = self.context.backend.ready(&self.spec.keys, timeout) {
+            self.has_waited = true;
+            reconnect.await?;
+        }
+        self.admit().await
+    }
+
+    async fn admit(&mut self) -> Result<(), BackendError> {
         if self.try_admit() { Ok(()) } else { Box::pin(self.wait_for_room()).await }
     }
 

@@ -39,7 +39,7 @@ pub(crate) async fn admit_slot_check(context: &Context, spec: &Spec) -> Result<(
     admission.limit_to_attempts();
     let mut attempt = 0;
     loop {
-        match admission.admit_when_connected().await {
+        match admission.admit_read().await {
             Err(error) if error.is_temporary() && may_retry(attempt) => attempt += 1,
             result => {
                 return result

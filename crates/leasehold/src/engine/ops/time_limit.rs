@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-use crate::base::Keys;
+use crate::base::{Keys, Moment};
 use crate::engine::context::{Context, ensure_runtime};
 use crate::engine::state::{LeaveCause, Unserved};
 use crate::types::Error;
@@ -60,7 +60,15 @@ pub(crate) struct TimeLimit(Option<Instant>);
 impl TimeLimit {
     /// Returns a limit that counts from now. A duration too long for the clock means no limit.
     pub(crate) fn after(within: Option<Duration>) -> Self {
-        let limit = within.and_then(|within| Instant::now().checked_add(within));
+        Self::at(within.and_then(|within| Instant::now().checked_add(within)))
+    }
+
+    /// Returns a limit that is later by `delay`.
+    pub(super) fn postponed(self, delay: Duration) -> Self {
+        Self::at(self.0.and_then(|limit| limit.checked_add(delay)))
+    }
+
+    fn at(limit: Option<Instant>) -> Self {
         // tokio rounds a deadline up to the next millisecond, which must not overflow. `GRACE` only serves as an ample
         // margin for that.
         Self(limit.filter(|limit| limit.checked_add(GRACE).is_some()))
@@ -100,20 +108,29 @@ impl TimeLimit {
         }
     }
 
-    /// Runs `call`, and returns `None` if the grace period ends first.
+    /// Runs `call`, and returns `None` if the grace period ends first. The first pause of a new client postpones the limit.
     pub(crate) async fn run_with_grace<F: Future>(
         self,
         context: &Context,
         keys: &Keys,
         mut call: Pin<&mut F>,
     ) -> Option<F::Output> {
+        let started = context.now();
         if let Some(output) = self.run(&mut call).await {
             return Some(output);
         }
+        let out_of_time = async {
+            grace_period(context, keys).await;
+            // The pause is read only now, because the call may have opened the first connection.
+            let pause = context.backend.status(keys).first_pause_between(started, Moment::NEVER);
+            if !pause.is_zero() {
+                sleep(pause).await;
+            }
+        };
         tokio::select! {
             biased;
             output = call => Some(output),
-            () = grace_period(context, keys) => None,
+            () = out_of_time => None,
         }
     }
 }

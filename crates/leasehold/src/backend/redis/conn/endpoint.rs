@@ -162,6 +162,14 @@ impl Endpoint {
         lookup::named_server(&self.config)
     }
 
+    /// Returns `true` for a Unix socket or a loopback address. `resolved` is the address that a host name has led to.
+    pub(crate) fn is_local(&self, resolved: Option<SocketAddr>) -> bool {
+        let Some(server) = self.tcp_server() else { return true };
+        let ip = resolved.map(|address| address.ip()).or_else(|| server.host.parse().ok());
+        // A connection to 0.0.0.0, which Docker shows for a published port, also goes to the loopback interface.
+        ip.is_some_and(|ip| ip.to_canonical().is_loopback() || ip.is_unspecified())
+    }
+
     /// Returns the endpoint at one address of the host name.
     pub(crate) fn pinned(&self, address: SocketAddr) -> Self {
         Self { config: lookup::pin(&self.config, address), ..self.clone() }

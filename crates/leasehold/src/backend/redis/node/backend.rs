@@ -366,7 +366,7 @@ impl Backend for RedisNode {
     fn ready_to_acquire<'a>(&'a self, _: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>> {
         let state = &*self.state;
         let link = state.links.nearest();
-        if state.links.pick(link).is_some() && gate::check(state).is_ok() {
+        if state.links.pick(link).is_some() && gate::check_open(state).is_ok() {
             return None;
         }
         Some(Box::pin(gate::wait(state, link, timeout)))
@@ -426,6 +426,7 @@ impl Backend for RedisNode {
                 .run_id
                 .filter(|_| is_standalone && needs_no_ack && gate::check(&self.state).is_ok()),
             run_id_since: process.since,
+            first_pause_end: process.first_pause_end,
             needs_no_ack,
             has_restarted: process.pause().is_some(),
             replicas: count.filter(|count| *count > 0 || replicas.is_replicated()),

@@ -101,10 +101,14 @@ impl NodeState {
 
     /// Replaces the process with the one that `session` has reached. `info` is its reply to `INFO server`.
     pub(super) fn replace_process(&self, session: &Session, info: &str) {
-        let process = Process::new(session, info, self.clock.now());
-        // A server of a quorum casts no vote until it has settled, so it needs no pause.
-        if self.process().run_id.is_some() && !self.config.is_in_quorum {
+        let mut process = Process::new(session, info, self.clock.now());
+        if self.config.is_in_quorum {
+            // A server of a quorum casts no vote until it has settled, so it needs no pause.
+        } else if self.process().run_id.is_some() {
             process.pause_if_young(info, self.address());
+        } else if !self.endpoint.is_local(session.client.resolved_address()) {
+            // Tests start a local server, and use it at once.
+            process.set_first_pause(info);
         }
         let previous = std::mem::replace(&mut *self.process.lock(), Arc::new(process));
         previous.replaced.cancel();

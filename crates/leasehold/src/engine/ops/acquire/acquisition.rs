@@ -146,6 +146,18 @@ impl<'a> Acquisition<'a> {
         self.limit.ensure_timer(&self.spec.keys)
     }
 
+    /// Waits for a connection and for the end of a pause. The first pause of a new client postpones the time limit.
+    pub(super) async fn until_connected(&mut self) -> Result<(), BackendError> {
+        let started = self.limit.is_set().then(|| self.context.now());
+        self.admission.until_connected().await?;
+        if let Some(started) = started {
+            let pause = self.context.first_pause_since(&self.spec.keys, started);
+            self.limit = self.limit.postponed(pause);
+            self.limit_at = self.limit_at + pause;
+        }
+        Ok(())
+    }
+
     /// Adds the current owner to the table with the state `pending`.
     fn register(&mut self, pending: PendingAcquire) -> Result<(), Error> {
         let mut table = self.context.table();
@@ -287,7 +299,7 @@ impl<'a> Acquisition<'a> {
     /// Sends one acquire request. Its result is reflected in [`stage`](Self::stage). With `Purpose::Try`, a busy lock
     /// is only reported. With the other purposes, the owner joins the queue.
     pub(crate) async fn send(&mut self, purpose: Purpose) {
-        let ready = self.admission.until_connected().await;
+        let ready = self.until_connected().await;
         self.send_if_ready(purpose, ready).await;
     }
 

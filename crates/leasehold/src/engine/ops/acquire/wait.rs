@@ -232,7 +232,7 @@ fn is_out_of_time(acquisition: &Acquisition<'_>) -> Result<bool, Error> {
 async fn until_ready(acquisition: &mut Acquisition<'_>) -> Result<(), BackendError> {
     let Acquisition { context, spec, .. } = *acquisition;
     let releases = if acquisition.is_first_request() { conflicting_releases(context, spec) } else { None };
-    acquisition.admission.until_connected().await?;
+    acquisition.until_connected().await?;
     context.until_attempted(&spec.keys, releases).await;
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! After a server's restart, a client acquires nothing until the holders have learned of their loss.
 
 use super::*;
+use crate::Slot;
 
 const PAUSE: Duration = ms(3_000);
 const REASON: &str = "redis-0a:6379 has restarted";
@@ -114,9 +115,80 @@ fn second_restart_gets_a_whole_pause() {
 }
 
 #[test]
-fn first_connection_and_reconnect_to_the_same_process_are_not_delayed() {
+fn new_client_waits_out_the_pause_whatever_its_time_limit() {
+    for (layout, is_lazy) in [(Standalone, false), (Standalone, true), (Sentinel, false), (Cluster, false)] {
+        Fixture::run(layout, async |mut f| {
+            let servers = f.world.network().machines.len();
+            for server in 0..servers {
+                f.deployment.restart(server, Duration::ZERO, true).await;
+            }
+            let (builder, environment) = (f.builder(), f.process.environment(true));
+            let client = if is_lazy {
+                builder.connect_lazy_in(environment).unwrap()
+            } else {
+                builder.connect_in(environment).await.unwrap()
+            };
+            let lock = |name| client.lock(name).unwrap();
+            let slot = Slot::named("today", LONG).unwrap();
+            let all = client.all(["{d}1", "{d}2"]).unwrap().max_wait(MOMENT);
+            let election = client.election("f").unwrap().max_wait(MOMENT);
+            let job = lock("e").max_wait(MOMENT);
+            let _guards = join!(
+                async { after_pause(lock("a").no_wait().acquire()).await.unwrap() },
+                async { after_pause(lock("b").max_wait(Duration::ZERO).acquire()).await.unwrap() },
+                async { after_pause(lock("c").max_wait(MOMENT).acquire()).await.unwrap() },
+                async { after_pause(all.acquire()).await.unwrap() },
+                async { after_pause(job.once(&slot, async |_| Ok::<_, ()>(()))).await.unwrap() },
+                async { after_pause(election.campaign("me")).await.unwrap() },
+            );
+        });
+    }
+}
+
+#[test]
+fn time_limit_of_a_new_client_counts_from_the_end_of_the_pause() {
     Fixture::run(Standalone, async |mut f| {
         restart(&mut f, false).await;
+        sleep(SECOND * 2).await;
+        let lock = f.lock(LEASE).await.max_wait(SECOND / 2);
+        let started = Instant::now();
+        let call = async || {
+            let result = lock.run(|_| sleep(SECOND * 2 / 5)).await;
+            (result.map(drop).map_err(|error| error.kind()), started.elapsed().as_millis() / 100)
+        };
+        // One second of the pause is left. The third call would get the lock 0.8 s after that.
+        assert_eq!(join_all([call(), call(), call()]).await, [(Ok(()), 14), (Ok(()), 18), (Err(Busy), 15)]);
+    });
+}
+
+#[test]
+fn calls_that_fill_the_window_after_the_pause_of_a_new_client_wait_for_room() {
+    Fixture::run(Standalone, async |mut f| {
+        restart(&mut f, false).await;
+        let client = f.connect(f.builder()).await;
+        let call = async |number: u32| client.lock(&number.to_string())?.no_wait().acquire().await;
+        let results = join_all((0..300).map(call)).await;
+        assert_eq!(results.iter().find_map(|result| result.as_ref().err()).map(ToString::to_string), None);
+    });
+}
+
+#[test]
+fn new_client_inspects_and_is_ready_during_the_pause() {
+    Fixture::run(Standalone, async |mut f| {
+        restart(&mut f, false).await;
+        let client = within(MOMENT, f.connect(f.builder())).await;
+        let lock = client.lock("a").unwrap();
+        within(MOMENT, lock.inspect()).await.unwrap();
+        drop(within(MOMENT, lock.check_slot(&Slot::named("today", LONG).unwrap())).await.unwrap());
+        assert!(within(MOMENT, client.health()).await.is_ready());
+    });
+}
+
+#[test]
+fn first_connection_after_the_pause_and_reconnect_to_the_same_process_are_not_delayed() {
+    Fixture::run(Standalone, async |mut f| {
+        restart(&mut f, false).await;
+        sleep(PAUSE).await;
         let lock = f.lock(LEASE).await;
         release(within(MOMENT, hold(&lock)).await).await;
         f.reset(&f.connections());

@@ -124,3 +124,21 @@ fn reads_the_configuration_of_a_fred_client() {
     let client = fred::types::Builder::from_config(config).build().unwrap();
     assert_eq!(Endpoint::from_client(&client).route.topology, Topology::Cluster);
 }
+
+#[test]
+fn loopback_addresses_and_unix_sockets_are_local() {
+    for (url, resolved, is_local) in [
+        ("redis://127.0.0.2", None, true),
+        ("redis://[::1]", None, true),
+        ("redis://[::ffff:127.0.0.1]", None, true),
+        ("redis://0.0.0.0", None, true),
+        ("redis://localhost", Some("127.0.0.1:6379"), true),
+        #[cfg(unix)]
+        ("unix:///run/redis.sock", None, true),
+        ("redis://10.0.0.1", None, false),
+        ("redis://redis", Some("172.17.0.2:6379"), false),
+    ] {
+        let resolved = resolved.map(|address| address.parse().unwrap());
+        assert_eq!(Endpoint::from_url(url).unwrap().is_local(resolved), is_local, "{url}");
+    }
+}

@@ -6,6 +6,8 @@
 mod eviction;
 pub(super) mod monitor;
 
+use std::time::Duration;
+
 use tokio_util::sync::CancellationToken;
 
 use self::eviction::Evictions;
@@ -15,6 +17,9 @@ use crate::backend::redis::conn::Session;
 use crate::backend::redis::conn::connection::info_field;
 use crate::base::{Moment, Observable};
 use crate::lease::RunId;
+
+/// The pause after a restart. Other clients need up to a second to reconnect, and then have to renew their holds.
+const PAUSE: Duration = Duration::from_secs(3);
 
 /// A process with at least this uptime, in seconds, has not just restarted. It is usually a promoted replica.
 const SETTLED_UPTIME: i64 = 60;
@@ -27,6 +32,8 @@ pub(crate) struct Process {
     pub(super) channel_id: Option<RunId>,
     /// Since when requests have gone to this process.
     pub(super) since: Moment,
+    /// The end of the [first pause](Self::set_first_pause), which begins at `since`.
+    pub(super) first_pause_end: Moment,
     pub(super) replicas: Replicas,
     pub(super) eviction: Evictions,
     /// Cancelled when requests go to another process.
@@ -50,9 +57,17 @@ impl Process {
 
     /// Pauses acquisitions if `info` shows that the process at `address` has just started. The [`monitor`] ends the pause.
     pub(super) fn pause_if_young(&self, info: &str, address: &str) {
-        let uptime = info_field(info, "uptime_in_seconds:").and_then(|uptime| uptime.parse::<i64>().ok());
-        if uptime.is_some_and(|uptime| uptime < SETTLED_UPTIME) {
+        if uptime(info).is_some_and(|uptime| uptime < SETTLED_UPTIME) {
             self.pause.replace(Some(BackendError::restarted(address)));
+        }
+    }
+
+    /// Delays acquisitions until the process is as old as the pause is long. This is for the first process that a node
+    /// reaches, which may have restarted just before.
+    pub(super) fn set_first_pause(&mut self, info: &str) {
+        // The uptime is negative if the server's clock was set back.
+        if let Some(seconds) = uptime(info).and_then(|seconds| u64::try_from(seconds).ok()) {
+            self.first_pause_end = self.since + PAUSE.saturating_sub(Duration::from_secs(seconds));
         }
     }
 
@@ -65,4 +80,9 @@ impl Process {
     pub(super) async fn until_pause_ends(&self) {
         self.replaced.run_until_cancelled(self.pause.wait_for(Option::is_none)).await;
     }
+}
+
+/// Returns the uptime in seconds from a reply to `INFO server`.
+fn uptime(info: &str) -> Option<i64> {
+    info_field(info, "uptime_in_seconds:")?.parse().ok()
 }

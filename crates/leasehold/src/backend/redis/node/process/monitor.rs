@@ -11,7 +11,7 @@ use futures_util::future::join3;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, info};
 
-use super::Process;
+use super::{PAUSE, Process};
 use crate::backend::api::{BackendError, Locks, Push, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_reply};
 use crate::backend::redis::conn::Link;
@@ -20,9 +20,6 @@ use crate::backend::redis::node::acknowledge::counter::Counter;
 use crate::backend::redis::node::acknowledge::listing::Listing;
 use crate::backend::redis::node::state::NodeState;
 use crate::base::Backoff;
-
-/// The pause after a restart. Other clients need up to a second to reconnect, and then have to renew their holds.
-const PAUSE: Duration = Duration::from_secs(3);
 
 /// The time between readings, unless a hold vanishes or a call waits for the count.
 const INTERVAL: Duration = Duration::from_secs(4);
