@@ -71,6 +71,8 @@ impl Lock {
     /// has a limit and asks for the same share of that primitive starts from that place. The place is not passed on if
     /// you drop the future instead of using this option, or if you set [`max_waiters`](Self::max_waiters). Large
     /// requests can then starve.
+    ///
+    /// A new client first waits up to 3 s for a server that has only just started. That time does not count towards the limit.
     #[doc(alias("try_lock_for", "lock_timeout", "timeout", "waitTime"))]
     #[must_use = "this returns a new handle and leaves the original unchanged"]
     pub fn max_wait(&self, limit: Duration) -> Self {
@@ -86,7 +88,7 @@ impl Lock {
     /// Each attempt gets the whole [command timeout](crate::ClientBuilder::command_timeout), so the call outlasts a short
     /// stall of the server. It waits as long for an overloaded server. After a timeout on the same name, it first waits
     /// up to one more command timeout for the cleanup of that call. A caller with a deadline should use
-    /// [`max_wait`](Self::max_wait) instead, also with zero.
+    /// [`max_wait`](Self::max_wait) instead, also with zero. Both wait for a server that has only just started.
     #[doc(alias("try_lock", "tryLock"))]
     #[must_use = "this returns a new handle and leaves the original unchanged"]
     pub fn no_wait(&self) -> Self {

@@ -82,7 +82,8 @@ pub(crate) fn release_in_background(context: &Context, record: &Record) {
     let Some(mut guard) = ReleaseGuard::begin(context, record) else { return };
     if matches!(abandoned, Some(IfAbandoned::ReleaseLater | IfAbandoned::ReleaseAndWarn)) {
         let now = context.now();
-        let delay = context.release_delays.lock().delay(record, now);
+        let is_allowed = || context.release_delays.lock().allows_delay(&record.keys, record.has_waited, now);
+        let delay = Some(record.release_delay()).filter(|delay| !delay.is_zero() && is_allowed());
         // A runtime that shuts down polls no work, so the delays of all its tasks count from the start of the shutdown.
         guard.not_before = delay.map(|delay| now + delay.saturating_sub(shutdown::time_waited()));
     }

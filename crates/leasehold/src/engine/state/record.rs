@@ -169,7 +169,7 @@ impl Record {
         self.status.lock().is_leadership = true;
     }
 
-    pub(super) fn release_delay(&self) -> Duration {
+    pub(crate) fn release_delay(&self) -> Duration {
         Duration::from_millis(self.release_delay.into())
     }
 

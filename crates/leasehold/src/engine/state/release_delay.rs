@@ -8,7 +8,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::record::Record;
 use crate::base::{Keys, Moment};
 
 const DELAY: Duration = Duration::from_secs(1);
@@ -71,27 +70,26 @@ impl ReleaseDelays {
         }
     }
 
-    /// Returns how long to delay the release of a hold whose work was dropped, or `None` to release it at once.
-    pub(crate) fn delay(&mut self, record: &Record, now: Moment) -> Option<Duration> {
-        let keys = &record.keys;
-        let delay = Some(record.release_delay()).filter(|delay| !delay.is_zero())?;
+    /// Returns whether to delay the release of a hold whose work was dropped.
+    pub(crate) fn allows_delay(&mut self, keys: &Keys, has_waited: bool, now: Moment) -> bool {
         self.advance(now);
         let [current, previous] = [&self.current, &self.previous]
             .map(|period| period.get(keys.name()).copied().unwrap_or_default());
         let is_overloaded = current.dropped_waits.saturating_add(previous.dropped_waits) >= DROPPED_WAITS;
         if is_overloaded || current.is_hot || previous.is_hot {
-            return None;
+            return false;
         }
         // From now on, the lock's calls are counted.
         let events = self.events(keys, now);
         // A lock with a queue loses a second of throughput with each delay, even if no wait is dropped.
-        if record.has_waited {
+        if has_waited {
+            let Some(events) = events else { return false };
             if current.has_delayed_queue || previous.has_delayed_queue {
-                return None;
+                return false;
             }
-            events?.has_delayed_queue = true;
+            events.has_delayed_queue = true;
         }
-        Some(delay)
+        true
     }
 
     /// Returns a lock's events in the current period, or `None` if there is no room for them.

@@ -168,7 +168,7 @@ async fn read_all(state: &NodeState, target: &Identity, batches: &[Vec<Bytes>]) 
     let commands = std::iter::once(("CLIENT", enable)).chain(reads).collect();
     // `NOLOOP` applies to one connection, so this must be the one that renews.
     let replies = if acknowledge::is_required(state) == Some(true) {
-        batches::submit(state, commands, Writes::Never, state.config.command_timeout).await?.replies
+        batches::submit(state, commands, Writes::Never, state.config.command_timeout).await?.values
     } else {
         let session = state.session(Link::Background, state.config.command_timeout).await?;
         let result = session.client.send_pipeline(commands, state.command_timeout()).await;

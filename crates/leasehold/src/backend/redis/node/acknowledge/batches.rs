@@ -130,7 +130,7 @@ async fn send_batch(
         let replies = replies.by_ref().take(count).collect();
         let acknowledged =
             acknowledged.clone().and_then(|()| job.touch().map_or(Ok(()), |_| touched.clone()));
-        job.answer(Ok(Replies { replies, run_id: connection.run_id, acknowledged }));
+        job.answer(Ok(Replies { values: replies, run_id: connection.run_id, acknowledged }));
     }
     Ok(())
 }

@@ -155,7 +155,7 @@ pub(crate) async fn send(
                 if always_writes { Writes::Always } else { Writes::Maybe(Touch::Lock(keys.clone())) };
             let sent =
                 Box::pin(batches::submit(state, commands, writes, limit.overdue_after + limit.grace)).await?;
-            (sent.replies, sent.acknowledged)
+            (sent.values, sent.acknowledged)
         } else {
             let session = Box::pin(state.session(link, limit.overdue_after)).await?;
             let sent = session.client.send_pipeline(commands, state.adapt(limit.overdue_after)).await;

@@ -87,7 +87,7 @@ pub(super) fn merge_probes(jobs: &mut Vec<Job>) {
 #[derive(Clone)]
 pub(crate) struct Replies {
     /// One reply per command.
-    pub(crate) replies: Vec<Result<Value, Error>>,
+    pub(crate) values: Vec<Result<Value, Error>>,
     /// The server process that has replied.
     pub(super) run_id: Option<RunId>,
     /// Whether enough replicas have the writes.

@@ -82,7 +82,7 @@ impl Change {
         }
     }
 
-    async fn is_in_effect(self, client: &Client) -> bool {
+    async fn is_in_effect(self, f: &Fixture, client: &Client) -> bool {
         let lock = client.lock(NAME).unwrap();
         match self {
             Self::Pause => lock.job_status().await.unwrap().unwrap().pause().is_some(),
@@ -92,10 +92,8 @@ impl Change {
             Self::Stop => lock.inspect().await.unwrap().held().unwrap().stop_reason().is_some(),
             Self::Resize => client.semaphore(NAME, 1).unwrap().available().await.unwrap() == 5,
             Self::CloseLatch | Self::CountDown => client.latch(NAME).unwrap().count().await.unwrap() == 1,
-            // A party that is still queued would let this one pass early.
-            Self::OpenBarrier => {
-                client.barrier(NAME, 2).unwrap().wait_timeout(MOMENT).await.unwrap().is_err()
-            }
+            // A party that is still queued would count towards the next opening.
+            Self::OpenBarrier => f.deployment.leftovers(&[NAME]).iter().all(|key| !key.ends_with(":queue")),
         }
     }
 }
@@ -112,7 +110,7 @@ fn each_change_survives_a_failover_with_a_lagging_replica_unless_the_wait_is_off
                 delay_replica(&f, LAG);
                 change.make(&client).await;
                 f.deployment.crash_and_promote(0);
-                let is_in_effect = change.is_in_effect(&f.connect(f.builder()).await).await;
+                let is_in_effect = change.is_in_effect(&f, &f.connect(f.builder()).await).await;
                 assert_eq!(is_in_effect, ack.is_none(), "{change:?}");
             });
         }
@@ -127,7 +125,7 @@ fn a_pause_and_a_request_to_stop_work_on_a_full_server() {
             let _guard = change.prepare(&client).await;
             f.server(0, |server| server.set_full(true));
             change.make(&client).await;
-            assert!(change.is_in_effect(&client).await && count(&client.lock(NAME).unwrap()) == 1);
+            assert!(change.is_in_effect(&f, &client).await && count(&client.lock(NAME).unwrap()) == 1);
         });
     }
 }
@@ -174,7 +172,7 @@ fn a_count_down_that_may_have_run_counts_once_through_a_long_outage() {
             f.deployment.restart(0, SECOND * 35, true).await;
         };
         join!(Change::CountDown.make(&client), outage);
-        assert!(Change::CountDown.is_in_effect(&client).await);
+        assert!(Change::CountDown.is_in_effect(&f, &client).await);
     });
 }
 
