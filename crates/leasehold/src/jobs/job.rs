@@ -116,6 +116,8 @@ impl Lock {
 
     /// Ends the job's [pause](Self::pause_job). Returns `false` if it was not paused. Sends one command.
     ///
+    /// The client repeats the command if its reply or acknowledgement is missing. The result then describes the last attempt.
+    ///
     /// # Errors
     ///
     /// See [`job_status`](Self::job_status).

@@ -49,7 +49,8 @@ impl Barrier {
     /// See [`Latch::wait`](crate::Latch::wait). The server remembers for a minute that a party has passed. A party that
     /// is out of contact for longer, and is then no longer queued, fails with
     /// [`ErrorKind::Lost`](crate::ErrorKind::Lost): the barrier may or may not have opened, and the party does not
-    /// count towards the next group.
+    /// count towards the next group. A party that fails because the server or its replicas are late may also have
+    /// counted, so the others may pass.
     ///
     /// # Cancel safety
     ///

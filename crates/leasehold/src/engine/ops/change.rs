@@ -63,7 +63,7 @@ pub(crate) async fn change(
     let unanswered = UnansweredRequests { context, keys, count: AtomicU32::new(0) };
     // The caller can repeat any other change, but would count a latch down twice.
     let is_latch = matches!(op, ChangeOp::Close(..) | ChangeOp::CountDown(_));
-    let persistence = if is_latch { LATCH_PERSISTENCE } else { Duration::ZERO };
+    let persistence = if is_latch { latch_persistence(context) } else { Duration::ZERO };
     let (sent, reply) = send_persistently(context, keys, Phase::Change, persistence, || {
         let sent = context.now();
         unanswered.count.fetch_add(1, Ordering::Relaxed);
@@ -77,6 +77,12 @@ pub(crate) async fn change(
     // The change may have made room for this client's waiters, whose grants are in the reply.
     waitlist::handle_reply_grants(context, keys, &reply, sent);
     Ok(reply.body)
+}
+
+/// Leaves time for the last attempt to wait for a connection, and for the acknowledgement of earlier requests.
+fn latch_persistence(context: &Context) -> Duration {
+    let ack_timeout = context.backend.capabilities().ack_timeout.unwrap_or_default();
+    LATCH_PERSISTENCE.saturating_sub((context.settings.command_timeout + ack_timeout) * 2)
 }
 
 /// Triggers a recheck when dropped if a reply was never read. A change reports grants to this client's waiters only

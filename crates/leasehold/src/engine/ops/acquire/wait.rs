@@ -357,7 +357,8 @@ pub(super) async fn recover(
     match failure {
         Failure::Request(error) => {
             // The owner holds the lock on the primary, but a failover could lose that hold. Restarting releases it.
-            if error.kind == BackendErrorKind::Unacknowledged {
+            // A barrier's party has passed there, and would count twice as a new owner.
+            if error.kind == BackendErrorKind::Unacknowledged && acquisition.spec.share.is_hold() {
                 acquisition.restart()?;
             }
             back_off_or_fail(acquisition, error, retry).await?;

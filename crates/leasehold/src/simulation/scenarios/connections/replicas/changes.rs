@@ -194,3 +194,21 @@ fn a_party_whose_grant_a_failover_has_undone_waits_for_the_next_opening() {
         first.and(last).unwrap();
     });
 }
+
+#[test]
+fn a_party_that_has_passed_before_a_late_acknowledgement_does_not_queue_again() {
+    Fixture::run(OneAddress, async |f| {
+        let builder = || f.builder().acknowledge(Ack::replicas(1));
+        let barrier = f.connect(builder()).await.barrier(NAME, 2).unwrap();
+        let other = f.connect(builder()).await.barrier(NAME, 2).unwrap();
+        let mut first = Box::pin(barrier.wait());
+        assert_pending(SECOND, &mut first).await;
+        f.freeze(1..2, true);
+        // The last party's acknowledgement times out, and that of the first, which is polled later, does not.
+        let mut last = Box::pin(other.wait());
+        assert_pending(SECOND * 3 / 2, &mut last).await;
+        f.freeze(1..2, false);
+        let (first, last) = within(SECOND * 5, async { join!(first, last) }).await;
+        first.and(last).unwrap();
+    });
+}

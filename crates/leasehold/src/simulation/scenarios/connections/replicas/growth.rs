@@ -32,7 +32,7 @@ fn a_hold_of_15_s_survives_a_failover_with_default_timeouts() {
                 // This request restarts the renewal period just before the lease would grow.
                 sleep(SECOND * 8).await;
                 f.reset(&f.connections());
-                sleep(SECOND * (age - 8) - MOMENT).await;
+                sleep((SECOND * (age - 8)).saturating_sub(MOMENT)).await;
                 f.deployment.fail_over(0, Failover::Crash).await;
                 sleep(GROWN).await;
                 release(guard).await;
