@@ -29,8 +29,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let primary = cluster.primary_of(lock.name()).await;
     let job = lock.run(async |held| -> Result<(), Box<dyn Error>> {
         println!("the job holds the lock on {} with token {}", primary.address(), held.token().sequence());
-        // Replication is asynchronous. A lock that the replica has not received yet would be lost, unless the client
-        // waits for it with `acknowledge`.
+        // The replica already has the lock. It can take over only once the other nodes know it as a replica.
         cluster.wait_until_settled().await;
         primary.kill().await;
         println!("killed {}", primary.address());

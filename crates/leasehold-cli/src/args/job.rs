@@ -73,7 +73,7 @@ pub(crate) struct JobOptions {
     ///
     /// When the time of this option ends, they are terminated with a warning that -q does not hide, but the job's result
     /// is that of its main process. Use 0s, which prints no warning, for a job that leaves a helper such as ssh-agent
-    /// behind. Use -o for one that starts a daemon.
+    /// behind. That also ends a background mailer or log filter. Use -o for a job that starts a daemon.
     ///
     /// Only --max-hold applies if `leasehold stop` has ended the job. Under `run`, Ctrl-C ends the wait with exit code
     /// 130.

@@ -19,6 +19,9 @@ use crate::types::SeenHold;
 ///
 /// A method that takes a `name` needs the full name, **including the client's prefix**, as
 /// [`Lock::name`](crate::Lock::name) returns it. These methods also work while the store is disconnected.
+///
+/// Every store's tokens start at the same number, so a real fenced database can reject those of a second test as stale.
+/// Before each test, empty its table `fence_mark`, or reset your `last_fence` column.
 #[derive(Clone, Default)]
 pub struct Store(Memory);
 

@@ -134,7 +134,8 @@ impl Client {
     ///
     /// Spawned work can use the client as before. It keeps the locks that it has acquired and those of its
     /// [scope](crate::Held::scope), and it can acquire more. That does not extend to a task or thread that it starts
-    /// itself, or to a guard that was only moved into it. Start such work in the guard's scope instead.
+    /// itself, or to a guard that was only moved into it. Start such work in the guard's scope instead. For concurrent calls
+    /// within the work, use `futures::future::join_all`, which spawns no tasks, and not a `JoinSet`.
     ///
     /// In the last fifth of `within`, new acquisitions and waits fail with `Closed` in spawned work too, so that long work
     /// ends between two of its locks. The work keeps the locks that it has.

@@ -201,7 +201,9 @@ impl Guard {
     /// Releases the lock, and reports whether it was held to the end. See [`Outcome`] for an example.
     ///
     /// If the hold has other guards, the last one releases it. If the server does not reply, the result is
-    /// [`Outcome::Unknown`] and not an error, because the work remains valid and the lease still ends the hold.
+    /// [`Outcome::Unknown`] and not an error, because the work remains valid and the lease still ends the hold. The call
+    /// returns that after three attempts, which take about 3 s with the default
+    /// [command timeout](crate::ClientBuilder::command_timeout).
     ///
     /// # Errors
     ///

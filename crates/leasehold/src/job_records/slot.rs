@@ -58,7 +58,8 @@ impl Slot {
     ///
     /// Each lock has its own slots. The server remembers a success for `retention`, and **after that the work can run
     /// again.** Choose a time that outlasts every call with this name, but ends before the name is meant to be reused.
-    /// The [status of the job](crate::Lock::job_status) is kept as long.
+    /// The [status of the job](crate::Lock::job_status) is kept as long. If you use one lock for each order, every order
+    /// therefore leaves about 1,250 bytes and a row in `leasehold jobs` for that time.
     ///
     /// With the `schedule` feature, a name such as `2031-05-17T02:00:00Z` that is an occurrence of the job's
     /// [recorded schedule](crate::JobStatus::schedule) counts as that occurrence. Use this to make up for a missed run.

@@ -87,7 +87,7 @@ impl Lock {
     /// However, jobs with different names do not exclude each other. If two must not overlap, let the work of both take a
     /// third lock.
     ///
-    /// A renamed job starts without records. Stop its old schedulers before you rename it, or it runs under both names.
+    /// A renamed job starts without records, so it can run under both names. "Renaming a job" in the manual has the steps.
     ///
     /// # Errors
     ///

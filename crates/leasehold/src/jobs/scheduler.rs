@@ -156,6 +156,9 @@ impl Scheduler {
     ///
     /// The error is printed with `{:#}`, which omits the `source` of most types. An `anyhow::Error` prints its causes.
     ///
+    /// With one CPU, a spawned loop shares the only worker thread with all other tasks, such as a web server. Give CPU-bound
+    /// work its own thread, as with `spawn_blocking`.
+    ///
     /// # Errors
     ///
     /// See [`next`](Self::next). The error is also logged at the level `ERROR`, unless the client was closed.

@@ -47,7 +47,11 @@ impl Lock {
     /// - A server that is late with this call's reply, but answers other requests, gets up to one
     ///   [command timeout](crate::ClientBuilder::command_timeout) more.
     ///
-    /// These bounds hold for every limit, including zero, so the limit can be whatever is left of a deadline.
+    /// These bounds hold for every limit, including zero, so the limit can be whatever is left of a deadline. If the client
+    /// [waits for replicas](crate::Ack), a round trip includes the wait for the slowest one. A replica that is 0.8 s behind can
+    /// therefore add 4 s.
+    ///
+    /// The limit does not cover the release after the work, which takes about 3 s if the server does not reply.
     ///
     /// `Busy` means that a reply from about the time of the limit showed another holder. Without such a reply, the call
     /// fails with the outage, such as [`TimedOut`](crate::ErrorKind::TimedOut). Against a healthy server the result is
@@ -235,7 +239,7 @@ impl Lock {
     /// By default a waiter starts at once with a short first lease (a sixth of the lease, between 1 s and 5 s), and
     /// gets the full lease about 80 ms later. Use this option if the work needs its
     /// [`remaining`](crate::Held::remaining) time from the start, or will [hand off](crate::Guard::hand_off) the hold.
-    /// Fixed leases are always confirmed first.
+    /// Fixed leases are always confirmed first, and so is every hold of a client that [waits for replicas](crate::Ack).
     #[must_use]
     pub fn confirm_first(self) -> Self {
         self.with(|spec| spec.confirm_first = true)

@@ -34,6 +34,10 @@ impl Lock {
     /// # Ok(()) }
     /// ```
     ///
+    /// If a function of yours passes its work on to this method, give it the same bounds, `F: FnOnce(Held) -> W` and
+    /// `W: Future`. Its callers can still pass an async closure, but this method does not accept a parameter that is declared as
+    /// `impl AsyncFnOnce(Held)`. For [`run_spawned`](Self::run_spawned), add `Send + 'static` to `F`, `W` and the output.
+    ///
     /// # Errors
     ///
     /// See [`acquire`](Self::acquire). It also fails with [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the lock is
