@@ -47,7 +47,7 @@ impl Latch {
     /// # Errors
     ///
     /// Fails if the server refuses, or cannot be reached in three attempts. Once a request may have run, the call keeps
-    /// repeating it for 45 s, which outlasts a failover with default settings. Only an error whose
+    /// repeating it for 45 s, or less with long timeouts. That outlasts a failover with default settings. Only an error whose
     /// [`may_have_changed_server`](Error::may_have_changed_server) is `true` leaves the result unknown.
     ///
     /// # Cancel safety

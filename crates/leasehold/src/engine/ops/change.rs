@@ -13,9 +13,11 @@ use crate::engine::events::{loss, waitlist};
 use crate::engine::state::Record;
 use crate::types::{Error, Phase};
 
-/// How long the client repeats a latch's change that may have run. The last attempt must arrive while the server still has
-/// the change's tombstone, which lasts 60 s.
+/// How long the client repeats a latch's change that may have run.
 const LATCH_PERSISTENCE: Duration = Duration::from_secs(45);
+
+/// How long the server keeps the tombstone of a latch's change. The last attempt must arrive within that time.
+const TOMBSTONE: Duration = Duration::from_secs(60);
 
 /// Changes a hold's share without waiting. Returns `false` if other holders leave too little capacity. If the future
 /// is dropped, the hold has either share.
@@ -82,7 +84,7 @@ pub(crate) async fn change(
 /// Leaves time for the last attempt to wait for a connection, and for the acknowledgement of earlier requests.
 fn latch_persistence(context: &Context) -> Duration {
     let ack_timeout = context.backend.capabilities().ack_timeout.unwrap_or_default();
-    LATCH_PERSISTENCE.saturating_sub((context.settings.command_timeout + ack_timeout) * 2)
+    LATCH_PERSISTENCE.min(TOMBSTONE.saturating_sub((context.settings.command_timeout + ack_timeout) * 3))
 }
 
 /// Triggers a recheck when dropped if a reply was never read. A change reports grants to this client's waiters only

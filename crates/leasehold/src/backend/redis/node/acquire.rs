@@ -33,7 +33,7 @@ pub(super) async fn acquire(
     let origin = Origin::new(state, || Touch::Lock(keys.clone()));
     gate::check_request(state, link, timeout).await?;
     let is_first = share.is_hold() && matches!(mode, Mode::Try | Mode::Wait(None));
-    let mut waits = is_first && acknowledge::is_prompt(state) && !state.refusals.contains(keys);
+    let mut waits = is_first && acknowledge::is_prompt(state) && state.routes.choose_wait(keys);
     let mut unacknowledged = waits.then(|| state.admission.count_unacknowledged(link));
     let in_flight = state.batch_queue(link).start_op(batch::hash_slot(state, keys));
     let mut sent = Instant::now();
@@ -68,7 +68,7 @@ pub(super) async fn acquire(
     drop((in_flight, unacknowledged));
     gate::check_reply(state)?;
     let is_held = matches!(reply.body, AcquireReply::Held { .. });
-    state.refusals.set(keys, !is_held);
+    state.routes.note_reply(keys, !is_held);
     // A grant is acknowledged with its claim.
     if share.is_hold() && !waits && matches!(reply.body, AcquireReply::Held { unclaimed: false, .. }) {
         let _unacknowledged = (!origin.is_exempt(state)).then(|| state.admission.count_unacknowledged(link));

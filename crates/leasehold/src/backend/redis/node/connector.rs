@@ -12,10 +12,10 @@ use uuid::Uuid;
 
 use super::acknowledge::batches;
 use super::acknowledge::latest_call::LatestCall;
+use super::acknowledge::route::Routes;
 use super::acknowledge::witness::{NoWitness, Witness};
 use super::admission::{Admission, monitor};
 use super::backend::RedisNode;
-use super::batch_queue::ContendedLocks;
 use super::destination::Destinations;
 use super::host_name;
 use super::push_state::{PushState, TrackingTarget};
@@ -176,7 +176,7 @@ impl Connector {
             ack_delay: Mutex::default(),
             enforces_slots: AtomicBool::new(false),
             batches: Default::default(),
-            refusals: ContendedLocks::default(),
+            routes: Routes::default(),
             tracking: TrackingTarget::default(),
             keys_to_track,
             pushes: pushes.clone(),

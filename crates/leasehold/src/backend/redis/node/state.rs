@@ -15,9 +15,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::acknowledge::job::Job;
 use super::acknowledge::latest_call::LatestCall;
+use super::acknowledge::route::Routes;
 use super::acknowledge::witness::Witness;
 use super::admission::{Admission, Mark, Sample};
-use super::batch_queue::{BatchQueue, ContendedLocks};
+use super::batch_queue::BatchQueue;
 use super::destination::Destinations;
 use super::process::Process;
 use super::push_state::{PushState, PushStatus, TrackingTarget};
@@ -61,8 +62,7 @@ pub(super) struct NodeState {
     pub(super) process: Mutex<Arc<Process>>,
     /// One queue per link.
     pub(super) batches: [BatchQueue; 2],
-    /// The locks whose latest reply has refused this client.
-    pub(super) refusals: ContendedLocks,
+    pub(super) routes: Routes,
     pub(super) push: PushState,
     pub(super) channels: ShardChannels,
     /// Sends commands to the connection that waits for replicas.

@@ -62,11 +62,13 @@ pub(crate) async fn run(state: Arc<NodeState>, mut queue: mpsc::Receiver<Job>) {
                     continue;
                 }
             }
+            state.routes.note_batch_begun();
             let result = match AckConnection::reuse_or_open(open.take(), &state).await {
                 Ok(connection) => send_batch(&state, open.insert(connection), &mut jobs, &mut history).await,
                 Err(error) => Err(error),
             };
             if let Err(error) = result {
+                state.routes.note_batch_sent();
                 for job in jobs.drain(..) {
                     job.answer(Err(error.clone()));
                 }
@@ -110,6 +112,7 @@ async fn send_batch(
         return Err(state.errors.disconnected());
     }
     let sent = state.clock.now();
+    state.routes.note_batch_sent();
     let (replies, touched, acknowledged) =
         match fixed.filter(|_| writes).or(counted.as_ref().map(Wait::first_step)) {
             None => (connection.send(state, commands, Duration::ZERO).await?, Ok(()), Ok(())),
