@@ -19,8 +19,10 @@ fn once(server: &Server, name: &str, options: &[&str], job: &str) -> Command {
     command
 }
 
+/// The summary shares standard error with the log, whose lines can also follow it.
 fn summary(output: &Output) -> Value {
-    serde_json::from_str(output.err.lines().last().unwrap()).unwrap()
+    let line = output.err.lines().rfind(|line| line.starts_with('{'));
+    serde_json::from_str(line.unwrap_or_else(|| panic!("no summary in {output:?}"))).unwrap()
 }
 
 /// A job that runs until its standard input is closed, and exits with 0 then or on `TERM`.

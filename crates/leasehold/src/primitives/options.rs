@@ -57,7 +57,7 @@ impl Lock {
     /// fails with the outage, such as [`TimedOut`](crate::ErrorKind::TimedOut). Against a healthy server the result is
     /// the hold or `Busy`, however short the limit.
     ///
-    /// The limit also shortens the delay of the release after a [cancelled `run`](Self::run#cancel-safety).
+    /// The limit also shortens the delay of the release after a [cancelled `run`](Self::run).
     ///
     /// # Overload
     ///
