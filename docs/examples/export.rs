@@ -17,14 +17,10 @@ type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 /// because the next call resumes at the checkpoint.
 const LEASE: Duration = Duration::from_secs(6);
 
-/// How long a mark is kept after its last use. It must be longer than any pause of a holder. The server needs
-/// `maxmemory-policy noeviction`, because the `volatile-*` policies evict keys that have an expiry.
-const KEEP_MARKS: Duration = Duration::from_secs(7 * 24 * 3600);
-
 /// Creates the one client and the one fence of this process.
 pub(crate) async fn connect(url: &str) -> Result<(Client, RedisFence)> {
     let client = Client::builder(url).lease(LEASE).connect().await?;
-    let fence = client.redis_fence("lock:export")?.keep_marks(KEEP_MARKS);
+    let fence = client.redis_fence("lock:export")?;
     Ok((client, fence))
 }
 

@@ -50,6 +50,21 @@ pub enum FenceError<E = Infallible> {
         /// The store's mark for the resource.
         stored: Mark,
     },
+    /// The store has no mark for the token, which is so old that the store may have forgotten a newer one. `RedisFence`,
+    /// [`Gate`](crate::Gate) and [`Memory`](crate::Memory) forget a mark that has not been used for 40 days.
+    ///
+    /// If the hold is still valid, it needs a new token. Acquire the lock again, or claim through
+    /// [`claim_or_repair`](crate::claim_or_repair). Only the latter helps if the lock's counter has stopped following the clock.
+    #[error(
+        "token {ours} is over 40 days old and has no mark, so the store may have forgotten a newer one; acquire the \
+         lock again, or get a new token with `claim_or_repair`"
+    )]
+    TooOld {
+        /// The rejected token.
+        ours: Token,
+        /// A mark above every forgotten one. It has no holder.
+        stored: Mark,
+    },
     /// The store has lost a claim that it had confirmed, for example in a crash or failover: its mark is
     /// missing or lower. Discard everything read under the claim, then claim and read again.
     ///
@@ -158,18 +173,24 @@ impl<E> FenceError<E> {
         }
     }
 
-    /// Returns whether the store rejected the token as `Stale` or `Duplicate`.
+    pub(crate) fn too_old(token: &Token, floor: u64) -> Self {
+        Self::TooOld { ours: token.clone(), stored: Mark::new(floor, [0; 16]) }
+    }
+
+    /// Returns whether the store rejected the token as `Stale`, `Duplicate` or `TooOld`.
     #[doc(alias("is_rejected", "is_stale"))]
     #[must_use]
     pub const fn is_refused(&self) -> bool {
-        matches!(self, Self::Stale { .. } | Self::Duplicate { .. })
+        matches!(self, Self::Stale { .. } | Self::Duplicate { .. } | Self::TooOld { .. })
     }
 
     /// Returns the mark that caused the rejection, if any. A new token must be above it.
     #[must_use]
     pub const fn stored(&self) -> Option<Mark> {
         match self {
-            Self::Stale { stored, .. } | Self::Duplicate { stored, .. } => Some(*stored),
+            Self::Stale { stored, .. } | Self::Duplicate { stored, .. } | Self::TooOld { stored, .. } => {
+                Some(*stored)
+            }
             _ => None,
         }
     }
@@ -179,6 +200,7 @@ impl<E> FenceError<E> {
         match self {
             Self::Stale { ours, stored } => FenceError::Stale { ours, stored },
             Self::Duplicate { ours, stored } => FenceError::Duplicate { ours, stored },
+            Self::TooOld { ours, stored } => FenceError::TooOld { ours, stored },
             Self::NoClaim { ours } => FenceError::NoClaim { ours },
             Self::Conflict { ours } => FenceError::Conflict { ours },
             Self::WrongResource { ours, scope } => FenceError::WrongResource { ours, scope },

@@ -5,10 +5,26 @@ use std::fmt;
 use std::future::poll_fn;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
+use std::time::UNIX_EPOCH;
 
 use crate::error::FenceError;
 use crate::token::Token;
 use crate::verdict::{Mark, Verdict};
+
+/// A day in microseconds, the unit of a clock-based sequence.
+const DAY: u64 = 86_400_000_000;
+
+/// How long an unused mark is kept. That is 40 days, and one more by which the gate's time can lag.
+const KEEP: u64 = 41 * DAY;
+
+/// A lower sequence is plain. The clock passed this one in 2001.
+const FIRST_CLOCK_BASED: u64 = 1_000_000_000_000_000;
+
+/// A gate with fewer marks forgets none.
+const FIRST_SWEEP: usize = 10_000;
+
+/// The name under which the floor is saved. No token has it.
+const FLOOR_NAME: &str = "";
 
 /// Protects data in this process's memory, by tracking the newest token of each resource and rejecting older ones.
 ///
@@ -24,9 +40,17 @@ use crate::verdict::{Mark, Verdict};
 /// holder sends again. It also rejects a message that was sent under a valid hold, if a newer holder's overtakes it.
 ///
 /// The marks are lost when the process exits. To keep them, save [`marks`](Gate::marks) together with the
-/// consumer's offsets and restore them with [`from_marks`](Gate::from_marks). A gate without a mark accepts any token,
-/// and cannot tell the valid holder that a stale one has written meanwhile. So keep the mark when you delete the data
-/// that it protects.
+/// consumer's offsets and restore them with [`from_marks`](Gate::from_marks). A gate that has lost a mark accepts a
+/// stale token, and cannot tell the valid holder that it has. So keep the mark when you delete the data that it protects.
+///
+/// # Old marks
+///
+/// From 10,000 marks on, each growth by half makes the gate forget the clock-based marks that have not been used for 40
+/// days. Its *floor* is above every forgotten mark. It rejects a clock-based token that has no mark and is below the floor
+/// with [`TooOld`](FenceError::TooOld). A hold that keeps using its mark keeps working, however old it is.
+///
+/// The gate takes the time from the tokens of new resources, but never runs ahead of the system clock. A restored gate
+/// counts all its marks as just used, so it forgets none in its first 40 days.
 ///
 /// # Examples
 ///
@@ -46,7 +70,75 @@ use crate::verdict::{Mark, Verdict};
 #[doc(alias = "FencingFilter")]
 #[derive(Default)]
 pub struct Gate {
-    entries: Mutex<HashMap<Arc<str>, Entry>>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    entries: HashMap<Arc<str>, Entry>,
+    /// The highest sequence with which a resource was added, capped by the system clock.
+    time: u64,
+    /// Above the sequence of every mark that a sweep has removed.
+    floor: u64,
+    /// The number of entries after the latest sweep.
+    swept_size: usize,
+}
+
+impl State {
+    /// Needs only one map lookup for a known resource, because a consumer calls it for every message.
+    fn admit(&mut self, token: &Token) -> Result<Verdict, FenceError> {
+        let Some(entry) = self.entries.get_mut(token.resource()) else {
+            return self.add(token).map(|()| Verdict::Newer);
+        };
+        let verdict = FenceError::unless_accepted(token, Some(entry.mark))?;
+        if verdict == Verdict::Newer {
+            entry.raise(token.mark());
+        }
+        entry.used_at = self.time;
+        Ok(verdict)
+    }
+
+    fn add(&mut self, token: &Token) -> Result<(), FenceError> {
+        if (FIRST_CLOCK_BASED..self.floor).contains(&token.sequence()) {
+            return Err(FenceError::too_old(token, self.floor));
+        }
+        self.advance_time(token.sequence());
+        self.entries.insert(token.resource_arc(), Entry::new(token.mark(), self.time));
+        if self.entries.len() >= FIRST_SWEEP.max(self.swept_size + self.swept_size / 2) {
+            self.sweep();
+        }
+        Ok(())
+    }
+
+    fn advance_time(&mut self, sequence: u64) {
+        if sequence < FIRST_CLOCK_BASED {
+            return;
+        }
+        let clock = UNIX_EPOCH.elapsed().ok().and_then(|clock| clock.as_micros().try_into().ok());
+        let previous = self.time;
+        self.time = previous.max(sequence.min(clock.unwrap_or(0)));
+        if self.time - previous > DAY {
+            // The time has stood still, so these entries may have been used just now.
+            for entry in self.entries.values_mut().filter(|entry| entry.used_at == previous) {
+                entry.used_at = self.time;
+            }
+        }
+    }
+
+    fn sweep(&mut self) {
+        let cutoff = self.time.saturating_sub(KEEP);
+        self.entries.retain(|_, entry| {
+            let sequence = entry.mark.sequence();
+            let is_old = (FIRST_CLOCK_BASED..cutoff).contains(&sequence) && entry.used_at < cutoff;
+            let is_forgotten = is_old && entry.is_idle() && !entry.is_pinned;
+            if is_forgotten {
+                self.floor = self.floor.max(sequence + 1);
+            }
+            !is_forgotten
+        });
+        self.swept_size = self.entries.len();
+        self.entries.shrink_to(self.swept_size * 2);
+    }
 }
 
 /// The state of one resource.
@@ -61,11 +153,19 @@ struct Entry {
     current: usize,
     older: usize,
     waiting: Vec<Waker>,
+    /// The gate's time at the latest use.
+    used_at: u64,
+    /// No sweep removes a pinned entry.
+    is_pinned: bool,
 }
 
 impl Entry {
-    fn new(mark: Mark) -> Self {
-        Self { mark, current: 0, older: 0, waiting: Vec::new() }
+    fn new(mark: Mark, used_at: u64) -> Self {
+        Self { mark, current: 0, older: 0, waiting: Vec::new(), used_at, is_pinned: false }
+    }
+
+    fn is_idle(&self) -> bool {
+        self.current == 0 && self.older == 0 && self.waiting.is_empty()
     }
 
     fn raise(&mut self, mark: Mark) {
@@ -103,15 +203,20 @@ impl Gate {
     pub fn from_marks<R: Into<Arc<str>>>(marks: impl IntoIterator<Item = (R, Mark)>) -> Self {
         let mut marks: Vec<_> = marks.into_iter().collect();
         marks.sort_by_key(|(_, mark)| mark.sequence());
-        let entries = marks.into_iter().map(|(resource, mark)| (resource.into(), Entry::new(mark)));
-        Self { entries: Mutex::new(entries.collect()) }
+        let mut state = State::default();
+        state.advance_time(marks.last().map_or(0, |(_, mark)| mark.sequence()));
+        let entries =
+            marks.into_iter().map(|(resource, mark)| (resource.into(), Entry::new(mark, state.time)));
+        state.entries = entries.collect();
+        state.floor = state.entries.remove(FLOOR_NAME).map_or(0, |entry| entry.mark.sequence());
+        Self { state: Mutex::new(state) }
     }
 
     /// Checks the token against the mark of its resource, and raises the mark if the token is newer.
     ///
     /// # Errors
     ///
-    /// Returns [`FenceError::Stale`] or [`FenceError::Duplicate`] if the token is rejected.
+    /// Returns [`FenceError::Stale`], [`FenceError::Duplicate`] or [`FenceError::TooOld`] if the token is rejected.
     ///
     /// # Examples
     ///
@@ -126,7 +231,7 @@ impl Gate {
     /// ```
     #[doc(alias = "check")]
     pub fn admit(&self, token: &Token) -> Result<Verdict, FenceError> {
-        admit(&mut self.lock(), token)
+        self.lock().admit(token)
     }
 
     /// Admits the token and keeps newer holders waiting until the returned [`Passage`] is dropped.
@@ -137,8 +242,7 @@ impl Gate {
     ///
     /// # Errors
     ///
-    /// Returns [`FenceError::Stale`] or [`FenceError::Duplicate`] if the token is rejected. The token also
-    /// becomes stale if a newer one arrives during the wait.
+    /// See [`admit`](Self::admit). The token also becomes stale if a newer one arrives during the wait.
     ///
     /// # Cancel safety
     ///
@@ -158,12 +262,12 @@ impl Gate {
     /// ```
     pub async fn enter(&self, token: &Token) -> Result<Passage<'_>, FenceError> {
         poll_fn(|context| {
-            let mut entries = self.lock();
-            if let Err(rejected) = admit(&mut entries, token) {
+            let mut state = self.lock();
+            if let Err(rejected) = state.admit(token) {
                 return Poll::Ready(Err(rejected));
             }
             // `admit` has created the entry if it did not exist.
-            if let Some(entry) = entries.get_mut(token.resource()) {
+            if let Some(entry) = state.entries.get_mut(token.resource()) {
                 if entry.older > 0 {
                     if !entry.waiting.iter().any(|waker| waker.will_wake(context.waker())) {
                         entry.waiting.push(context.waker().clone());
@@ -177,23 +281,32 @@ impl Gate {
         .await
     }
 
-    /// Returns the mark of `resource`, or `None` if the gate has not seen a token for it.
+    /// Returns the mark of `resource`, or `None` if the gate has none.
     #[must_use]
     pub fn mark(&self, resource: &str) -> Option<Mark> {
-        self.lock().get(resource).map(|entry| entry.mark)
+        self.lock().entries.get(resource).map(|entry| entry.mark)
     }
 
     /// Returns all marks in arbitrary order, for use with [`from_marks`](Self::from_marks).
+    ///
+    /// Once the gate has forgotten [old marks](Self#old-marks), its floor is among them, under the empty name. **Save
+    /// that too,** or the restored gate accepts the stale tokens of the forgotten marks.
     #[must_use]
     pub fn marks(&self) -> Vec<(Arc<str>, Mark)> {
-        self.lock().iter().map(|(resource, entry)| (Arc::clone(resource), entry.mark)).collect()
+        let state = self.lock();
+        let floor = (state.floor > 0).then(|| (FLOOR_NAME.into(), Mark::new(state.floor, [0; 16])));
+        state
+            .entries
+            .iter()
+            .map(|(resource, entry)| (Arc::clone(resource), entry.mark))
+            .chain(floor)
+            .collect()
     }
 
     /// Removes the mark of `resource` unless a passage is open or waiting. Returns whether it was removed.
     ///
-    /// A gate keeps one entry per resource, so this is the way to bound its memory. Afterwards the gate
-    /// accepts any old token of the resource. Remove a mark only when no older holder or message can still
-    /// arrive.
+    /// This does not raise the [floor](Self#old-marks), so the gate then accepts stale tokens of the resource. Remove a
+    /// mark only when no older holder or message can still arrive.
     ///
     /// # Examples
     ///
@@ -207,36 +320,44 @@ impl Gate {
     /// # Ok(()) }
     /// ```
     pub fn forget(&self, resource: &str) -> bool {
-        let mut entries = self.lock();
-        let idle = entries
-            .get(resource)
-            .is_some_and(|entry| entry.current == 0 && entry.older == 0 && entry.waiting.is_empty());
-        idle && entries.remove(resource).is_some()
+        let entries = &mut self.lock().entries;
+        entries.get(resource).is_some_and(Entry::is_idle) && entries.remove(resource).is_some()
+    }
+
+    /// Checks that the mark is the token's own, and keeps it until [`unpin`](Self::unpin).
+    pub(crate) fn pin(&self, token: &Token) -> Result<(), FenceError> {
+        let mut state = self.lock();
+        let entry = state.entries.get_mut(token.resource());
+        FenceError::unless_claimed(token, entry.as_ref().map(|entry| entry.mark))?;
+        if let Some(entry) = entry {
+            entry.is_pinned = true;
+        }
+        Ok(())
+    }
+
+    /// Lets the gate forget the mark of `resource` again. This counts as a use.
+    pub(crate) fn unpin(&self, resource: &str) {
+        let state = &mut *self.lock();
+        if let Some(entry) = state.entries.get_mut(resource) {
+            entry.is_pinned = false;
+            entry.used_at = state.time;
+        }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.lock().entries.len()
     }
 
     /// Ignores poisoning: no caller code runs under this lock, and every update is complete before
     /// anything can panic.
-    fn lock(&self) -> MutexGuard<'_, HashMap<Arc<str>, Entry>> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// Needs only one map lookup for a known resource, because a consumer calls it for every message.
-fn admit(entries: &mut HashMap<Arc<str>, Entry>, token: &Token) -> Result<Verdict, FenceError> {
-    let Some(entry) = entries.get_mut(token.resource()) else {
-        entries.insert(token.resource_arc(), Entry::new(token.mark()));
-        return Ok(Verdict::Newer);
-    };
-    let verdict = FenceError::unless_accepted(token, Some(entry.mark))?;
-    if verdict == Verdict::Newer {
-        entry.raise(token.mark());
-    }
-    Ok(verdict)
 }
 
 impl fmt::Debug for Gate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Gate").field("resources", &self.lock().len()).finish()
+        f.debug_struct("Gate").field("resources", &self.len()).finish()
     }
 }
 
@@ -270,8 +391,9 @@ impl Passage<'_> {
 
 impl Drop for Passage<'_> {
     fn drop(&mut self) {
-        let mut entries = self.gate.lock();
-        let Some(entry) = entries.get_mut(self.token.resource()) else { return };
+        let state = &mut *self.gate.lock();
+        let Some(entry) = state.entries.get_mut(self.token.resource()) else { return };
+        entry.used_at = state.time;
         if entry.mark == self.token.mark() {
             entry.current = entry.current.saturating_sub(1);
         } else {

@@ -17,8 +17,8 @@ use crate::token::Token;
 /// which the next holder then sees. Use this type for a service that keeps its state in memory, or read it as
 /// a minimal example of a [`FencedStore`]. Clones share their data.
 ///
-/// Setting a value to `None` keeps its mark, so a stale holder cannot bring the value back. Marks are never removed, and
-/// the store grows with the number of resources.
+/// Setting a value to `None` keeps its mark, so a stale holder cannot bring the value back. The store forgets the
+/// [old marks](Gate#old-marks) of resources without a value, as a [`Gate`] does.
 ///
 /// # Examples
 ///
@@ -41,6 +41,7 @@ pub struct Memory<T> {
 }
 
 struct Shared<T> {
+    /// The mark of each resource in `values` is pinned.
     marks: Gate,
     values: Mutex<HashMap<Arc<str>, Option<T>>>,
 }
@@ -56,7 +57,7 @@ impl<T> Memory<T> {
     ///
     /// # Errors
     ///
-    /// Returns [`FenceError::Stale`] or [`FenceError::Duplicate`] if the token is rejected.
+    /// Returns [`FenceError::Stale`], [`FenceError::Duplicate`] or [`FenceError::TooOld`] if the token is rejected.
     ///
     /// # Examples
     ///
@@ -99,7 +100,7 @@ impl<T> MemoryClaim<T> {
     /// # Errors
     ///
     /// Returns [`FenceError::Stale`] or [`FenceError::Duplicate`] without calling `change` if the token is
-    /// rejected.
+    /// rejected, and [`FenceError::NoClaim`] if the store has forgotten the mark.
     ///
     /// # Examples
     ///
@@ -113,8 +114,14 @@ impl<T> MemoryClaim<T> {
     /// ```
     pub fn update<R>(&self, change: impl FnOnce(&mut Option<T>) -> R) -> Result<R, FenceError> {
         let mut values = lock(&self.shared.values);
-        FenceError::unless_claimed(&self.token, self.shared.marks.mark(self.token.resource()))?;
-        Ok(change(values.entry(self.token.resource_arc()).or_default()))
+        self.shared.marks.pin(&self.token)?;
+        let value = values.entry(self.token.resource_arc()).or_default();
+        let result = change(value);
+        if value.is_none() {
+            values.remove(self.token.resource());
+            self.shared.marks.unpin(self.token.resource());
+        }
+        Ok(result)
     }
 
     /// Returns a clone of the value if this is still the newest claim.
@@ -166,7 +173,7 @@ impl<T> Default for Memory<T> {
 
 impl<T> fmt::Debug for Memory<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Memory").field("resources", &self.shared.marks.marks().len()).finish()
+        f.debug_struct("Memory").field("resources", &self.shared.marks.len()).finish()
     }
 }
 

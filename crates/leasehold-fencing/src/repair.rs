@@ -73,7 +73,7 @@ pub enum RepairError<E, R> {
 /// If a store rejects a holder that still has the lock, the lock server has lost its counter through a
 /// flush, a failover or a clock that was set back. The data stays safe, but no holder can write until the
 /// counter is raised. Each repair raises it above the store's mark and, with the `tracing` feature, logs
-/// an error.
+/// an error. A hold whose token is [too old](FenceError::TooOld) gets a new one in the same way, without that log.
 ///
 /// `claim` can run several times, so it should only claim and read. Discard anything read under the rejected token. Each
 /// attempt calls a clone of `claim`, so the closure must not borrow anything mutably, such as a connection.
@@ -116,7 +116,10 @@ pub async fn claim_or_repair<R: Reissue, C, E>(
             return Err(RepairError::Claim(error));
         };
         rounds += 1;
-        log_repair(&token, stored, rounds);
+        // A long hold is no sign of a lost counter.
+        if !matches!(error, FenceError::TooOld { .. }) {
+            log_repair(&token, stored, rounds);
+        }
         token = issuer.reissue(&token, stored).await.map_err(RepairError::Reissue)?;
     }
 }

@@ -25,6 +25,12 @@ impl Scope {
         SEPARATORS.map(|separator| format!("{}{separator}", self.0))
     }
 
+    /// Returns `true` if the token is for a nested name. Unlike the other names of a scope, those have no limit in number.
+    #[cfg(feature = "redis")]
+    pub(crate) fn is_nested(&self, token: &Token) -> bool {
+        token.resource().strip_prefix(&*self.0).is_some_and(|rest| rest.starts_with(SEPARATORS))
+    }
+
     pub(crate) fn check<E>(&self, token: &Token) -> Result<(), FenceError<E>> {
         let suffix = token.resource().strip_prefix(&*self.0);
         if suffix

@@ -49,19 +49,22 @@ impl Script {
     /// Runs the script on the server of the first key, and sends its text if that server has not cached it.
     ///
     /// The script gets a [`CallId`] before `arguments`, and must reply with an error or a list that begins with that ID.
-    /// Returns the rest of the list.
+    /// Returns the rest of the list. `policy_at` is an index of `arguments`, for [`Transport::send`].
     pub(crate) async fn call(
         &self,
         transport: &dyn Transport,
         timeout: Option<Duration>,
         keys: &[&[u8]],
         arguments: &[&[u8]],
+        policy_at: Option<usize>,
     ) -> Result<Vec<Value>, Error> {
+        // The script, the number of keys, the keys and the call ID come first.
+        let policy_at = policy_at.map(|index| keys.len() + 3 + index);
         let started = Instant::now();
         let key = keys.first().copied().unwrap_or_default();
         let send = |command, arguments| {
             let remaining = timeout.map(|timeout| timeout.saturating_sub(started.elapsed()));
-            transport.send(command, key, arguments, remaining, self.has_effect)
+            transport.send(command, key, arguments, policy_at, remaining, self.has_effect)
         };
         let id = CallId::new();
         let with_script = |script: &str| {

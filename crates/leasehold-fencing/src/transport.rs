@@ -17,11 +17,15 @@ pub trait Transport: Send + Sync {
     /// leading text. Any other error must come from [`redis_error::with_outcome`](crate::redis_error::with_outcome).
     ///
     /// If `has_effect` returns `true` for the reply, the transport of a lock client first waits for the replicas.
+    ///
+    /// The transport replaces the argument at the index `policy_at` with `noeviction` if it knows that the server which
+    /// receives the command has that policy.
     fn send<'a>(
         &'a self,
         command: &'static str,
         key: &'a [u8],
         arguments: Vec<Bytes>,
+        policy_at: Option<usize>,
         timeout: Option<Duration>,
         has_effect: fn(&Value) -> bool,
     ) -> BoxFuture<'a, Result<Value, Error>>;

@@ -4,6 +4,7 @@ pub(crate) mod client_fence;
 mod deadline;
 mod losses;
 mod marks;
+mod old_marks;
 mod paused_holder;
 mod repair;
 mod transfers;

@@ -14,6 +14,7 @@ macro_rules! assert_fails {
     };
 }
 
+mod fence;
 mod jobs;
 mod lock;
 mod quorum;

@@ -24,7 +24,7 @@ use crate::token::Token;
 /// |---|---|
 /// | missing | 428 Precondition Required |
 /// | malformed, repeated or outside the scope | 400 Bad Request |
-/// | stale or duplicate (needs a [gate](Self::gate)) | 412 Precondition Failed, with the stored sequence in a problem+json body |
+/// | stale, duplicate or too old (needs a [gate](Self::gate)) | 412 Precondition Failed, with the stored sequence in a problem+json body |
 ///
 /// The handler gets the [`Token`] from the request's extensions. In axum, use `Extension<Token>`.
 ///

@@ -18,6 +18,7 @@ const TYPE_BASE: &str = "https://docs.rs/leasehold-fencing/latest/leasehold_fenc
 /// |---|---|---|
 /// | <span id="stale-token">`stale-token`</span> | `Stale` | 412 Precondition Failed, with the stored sequence |
 /// | <span id="duplicate-token">`duplicate-token`</span> | `Duplicate` | 412 Precondition Failed, with the stored sequence |
+/// | <span id="token-too-old">`token-too-old`</span> | `TooOld` | 412 Precondition Failed, with the sequence that a new token must exceed |
 /// | <span id="claim-lost">`claim-lost`</span> | `NoClaim`, `Conflict` | 412 Precondition Failed |
 /// | <span id="wrong-resource">`wrong-resource`</span> | `WrongResource` | 400 Bad Request |
 /// | <span id="name-too-long">`name-too-long`</span> | `NameTooLong` | 400 Bad Request |
@@ -61,6 +62,12 @@ pub fn problem<E>(error: &FenceError<E>) -> Response<String> {
             "duplicate-token",
             "duplicate fencing token",
             "another holder was given the same sequence",
+        ),
+        FenceError::TooOld { .. } => (
+            StatusCode::PRECONDITION_FAILED,
+            "token-too-old",
+            "fencing token too old",
+            "the token is over 40 days old and has no mark; acquire the lock again",
         ),
         FenceError::NoClaim { .. } => (
             StatusCode::PRECONDITION_FAILED,

@@ -35,6 +35,7 @@ impl FredTransport {
         command: &'static str,
         key: &[u8],
         arguments: Vec<Bytes>,
+        _: Option<usize>,
         timeout: Duration,
     ) -> Result<Resp3Frame, Error> {
         let options = Options {

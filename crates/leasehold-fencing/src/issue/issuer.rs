@@ -268,7 +268,8 @@ impl Issuer {
     }
 
     async fn run(&self, script: &Script, key: &str, arguments: &[&[u8]]) -> Result<Value, Error> {
-        let mut reply = script.call(&*self.transport, self.timeout, &[key.as_bytes()], arguments).await?;
+        let mut reply =
+            script.call(&*self.transport, self.timeout, &[key.as_bytes()], arguments, None).await?;
         Ok(reply.pop().unwrap_or(Value::Null))
     }
 

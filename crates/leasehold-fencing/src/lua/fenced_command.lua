@@ -36,13 +36,15 @@ if not KEYS[1] or not resource or tonumber(sequence) >= 2 ^ 53 or #sequence > 16
   return redis.error_reply('BADARGS the first key must be the mark, and the first argument a fencing token')
 end
 local token = {resource = resource, sequence = sequence, holder = holder, claim_id = may_claim and '' or nil}
-local claim, rejection = check_token(KEYS[1], token, may_claim, '0')
+local claim, rejection = check_token(KEYS[1], token, may_claim)
 if rejection and rejection[2] == sequence then
   return redis.error_reply('DUPLICATE another holder has claimed the resource with the same sequence')
 elseif rejection then
   return redis.error_reply(REJECTIONS[rejection[1]])
 end
-if not claim.is_new then
+if claim.is_new then
+  write_mark(KEYS[1], token, '0')
+else
   keep_mark(KEYS[1], '0')
 end
 local reply = ARGV[2] and redis.call(unpack(ARGV, 2))

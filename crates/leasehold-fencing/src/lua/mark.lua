@@ -63,9 +63,10 @@ local function compare(token, mark)
   return ours == stored and token.holder == mark.holder and 'same' or 'refused'
 end
 
--- Returns the token's claim, or nil and the rejection reply. Unless the claim is new, the caller must call `keep_mark`.
+-- Returns the token's claim, or nil and the rejection reply. The caller must call `write_mark` if the claim is new, and
+-- `keep_mark` otherwise.
 -- A token without a claim ID matches every claim of that token.
-local function check_token(key, token, may_claim, ttl)
+local function check_token(key, token, may_claim)
   local mark = read_mark(key, #token.resource + 65536)
   if mark == false then
     return nil, {'broken'}
@@ -81,8 +82,7 @@ local function check_token(key, token, may_claim, ttl)
     return nil, {'forgotten'}
   end
   if verdict == 'newer' then
-    write_mark(key, token, ttl)
-    return {id = token.claim_id, is_new = true}
+    return {id = token.claim_id, is_new = true, is_first = not mark}
   end
   return {id = mark.claim_id, is_new = false}
 end

@@ -22,6 +22,13 @@ static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fen
 /// Lua rounds integers above this one, and the next of them rounds to it.
 const FIRST_INEXACT: u64 = 1 << 53;
 
+/// The default retention applies from this sequence on, which the clock passed in May 2026. Lower ones are plain, or come
+/// from the in-memory store of `leasehold`, whose clock starts in January 2026.
+const FIRST_CLOCK_BASED: u64 = 1_780_000_000_000_000;
+
+/// The index of the mark's TTL among the script's arguments, without the call ID.
+const TTL_INDEX: usize = 4;
+
 /// A fence for data in Redis or Valkey. It checks the token and runs the command in one atomic script.
 ///
 /// You choose the key of the mark, which must be in the same cluster slot as the data. If the lock, its
@@ -63,17 +70,31 @@ const FIRST_INEXACT: u64 = 1 << 53;
 /// out or was dropped can still run after a later one** of the same claim, because it may still be in the network. If
 /// that matters, end the hold after such an error. The next holder's claim rejects the late write.
 ///
+/// # Old marks
+///
+/// By default, the mark of a nested name such as `orders:42` expires a little over 40 days after its last use. The fence
+/// rejects a token that has no mark and is over 40 days old by the server's clock, with [`TooOld`](FenceError::TooOld). An
+/// expired mark therefore admits no stale token, unless that clock is set back by more than a day. A hold that keeps using
+/// its mark keeps working, however old it is.
+///
+/// - A mark gets this expiry only if the client has read the policy `noeviction` from the server's `INFO`. Otherwise each use
+///   removes the expiry, because an evicted mark would admit a stale token. Old tokens without a mark are still rejected.
+/// - These marks never expire, and their tokens are never too old: those of the scope's own name and its numbered permits,
+///   those of plain tokens, and all marks of a client with the option `plain_tokens` or `redisson`.
+/// - **Give all clients of a mark the same scope and settings.** One to which the rule does not apply, such as
+///   [`lua::CLAIM`](crate::lua::CLAIM), accepts a stale token once the mark has expired.
+///
 /// # Maintenance
 ///
 /// The mark is a key of its own, so it still rejects stale holders after the data is deleted, expires or is recreated.
 ///
-/// **Do not delete a mark together with its data.** A stale holder could claim again and bring the data back. To remove
-/// unused marks, let them expire with [`keep_marks`](Self::keep_marks). With the feature `tracing`, the fence logs a
+/// **Do not delete a mark together with its data.** A stale holder could claim again and bring the data back. Let
+/// unused marks expire instead. With the feature `tracing`, the fence logs a
 /// warning for the first command that names the key of its own mark.
 ///
 /// | Event | Effect | Remedy |
 /// |---|---|---|
-/// | The mark is deleted, flushed or restored from a backup, or it expires | A stale holder can claim. The valid holder gets [`NoClaim`](FenceError::NoClaim). | Claim and read again. Stop all holders before a flush or a restore. |
+/// | The mark is deleted, flushed or restored from a backup, or it expires through [`keep_marks`](Self::keep_marks) | A stale holder can claim. The valid holder gets [`NoClaim`](FenceError::NoClaim). | Claim and read again. Stop all holders before a flush or a restore. |
 /// | The server evicts keys | The same. The `volatile-*` policies evict marks with an expiry, and keep data without one. | Set `maxmemory-policy noeviction`. |
 /// | The lock gets another name or prefix | Claims fail with [`WrongResource`](FenceError::WrongResource). | Stop all holders of the old lock, and delete the mark. |
 /// | Other data overwrites the mark | Claims fail with [`Store`](FenceError::Store). | Choose another key for the mark or the data. |
@@ -94,6 +115,8 @@ pub struct RedisFence {
     /// `None` selects the default of the transport.
     timeout: Option<Duration>,
     keep: Option<Duration>,
+    /// `false` if the client's counters can grow by one from an earlier time, so that a new token looks old.
+    tokens_follow_clock: bool,
     /// Limits the warning about a command on its own mark to one for the fence and its clones.
     own_mark_warning: Arc<Once>,
 }
@@ -102,12 +125,17 @@ impl RedisFence {
     /// Creates the fence of `leasehold::Client::redis_fence`. This is not a part of the stable API.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_transport(transport: Arc<dyn Transport>, scope: impl Into<Arc<str>>) -> Self {
+    pub fn with_transport(
+        transport: Arc<dyn Transport>,
+        scope: impl Into<Arc<str>>,
+        tokens_follow_clock: bool,
+    ) -> Self {
         Self {
             transport,
             scope: Scope::new(scope),
             timeout: None,
             keep: None,
+            tokens_follow_clock,
             own_mark_warning: Arc::new(Once::new()),
         }
     }
@@ -124,15 +152,16 @@ impl RedisFence {
         self
     }
 
-    /// Makes a mark expire `keep` after its last use. By default, marks never expire.
+    /// Makes a mark expire `keep` after its last use, whatever its token and the server's eviction policy are. This
+    /// replaces the [default](Self#old-marks), so no token is too old.
     ///
-    /// `keep` must be longer than any holder can be paused, because an expired mark no longer rejects
-    /// stale tokens. The maximum is a century.
+    /// `keep` must be longer than any holder can be paused, because the fence accepts stale tokens once their mark has
+    /// expired. The maximum is a century.
     ///
     /// The ACL must allow `PEXPIRE`. Otherwise calls fail, and on Redis 6 they fail after their command has run.
     ///
-    /// Give all clients of a mark the same setting. One without it, such as [`lua::CALL`](crate::lua::CALL), removes the
-    /// expiry of each mark that it uses, if its ACL allows `PTTL` and `PERSIST`.
+    /// Give all clients of a mark the same setting. One without it, such as [`lua::CALL`](crate::lua::CALL), removes or
+    /// replaces the expiry of each mark that it uses, if its ACL allows `PTTL` and `PERSIST`.
     ///
     /// # Examples
     ///
@@ -156,7 +185,8 @@ impl RedisFence {
     ///
     /// # Errors
     ///
-    /// - [`Stale`](FenceError::Stale) or [`Duplicate`](FenceError::Duplicate) if the token is rejected.
+    /// - [`Stale`](FenceError::Stale), [`Duplicate`](FenceError::Duplicate) or [`TooOld`](FenceError::TooOld) if the
+    ///   token is rejected.
     /// - [`WrongResource`](FenceError::WrongResource) if the token is outside the scope, or the mark
     ///   belongs to another resource.
     /// - [`Store`](FenceError::Store) if the server fails or the key does not hold a mark.
@@ -209,6 +239,11 @@ impl RedisFence {
         command: FencedCommand,
     ) -> Result<(RedisClaim, Value), FenceError<Error>> {
         self.raise(token, mark.as_ref(), Some(command)).await
+    }
+
+    fn has_default_retention(&self, token: &Token) -> bool {
+        let is_clock_based = self.tokens_follow_clock && token.sequence() >= FIRST_CLOCK_BASED;
+        self.keep.is_none() && is_clock_based && self.scope.is_nested(token)
     }
 
     async fn raise(
@@ -290,7 +325,11 @@ impl RedisClaim {
         let sequence = self.token.sequence().to_string();
         let holder = EncodedHolder(self.token.holder()).to_string();
         let resource = EncodedResource(self.token.resource()).to_string();
-        let keep = self.fence.keep.map_or(0, |keep| keep.as_millis().max(1)).to_string();
+        let (keep, policy_at) = if self.fence.has_default_retention(&self.token) {
+            ("unknown".to_owned(), Some(TTL_INDEX))
+        } else {
+            (self.fence.keep.map_or(0, |keep| keep.as_millis().max(1)).to_string(), None)
+        };
         let command = command.unwrap_or(FencedCommand { keys: Vec::new(), arguments: Vec::new() });
         if command.keys.iter().any(|key| **key == *self.mark) {
             // This is not refused, because a program may delete a mark when it knows that no stale holder is left.
@@ -301,7 +340,7 @@ impl RedisClaim {
         let mut arguments: Vec<&[u8]> =
             [&sequence, &holder, &resource, mode, &keep, &*self.id].map(str::as_bytes).into();
         arguments.extend(command.arguments.iter().map(Vec::as_slice));
-        let reply = FENCED.call(&*self.fence.transport, self.fence.timeout, &keys, &arguments);
+        let reply = FENCED.call(&*self.fence.transport, self.fence.timeout, &keys, &arguments, policy_at);
         self.parse_reply(reply.await.map_err(FenceError::Store)?)
     }
 
@@ -310,6 +349,7 @@ impl RedisClaim {
     /// ```text
     /// ok      reply claim_id
     /// refused sequence holder
+    /// old     sequence
     /// forgotten | other | broken
     /// ```
     fn parse_reply(&self, reply: Vec<Value>) -> Result<(Value, Arc<str>), FenceError<Error>> {
@@ -332,6 +372,10 @@ impl RedisClaim {
                 FenceError::unless_claimed(&self.token, Some(Mark::new(sequence, holder)))?;
                 Err(invalid_mark())
             }
+            "old" => {
+                let floor = fields.next().and_then(Value::into_string).and_then(|floor| floor.parse().ok());
+                Err(floor.map_or_else(invalid_mark, |floor| FenceError::too_old(&self.token, floor)))
+            }
             "forgotten" => Err(FenceError::NoClaim { ours: self.token.clone() }),
             "other" => {
                 let scope = String::from_utf8_lossy(&self.mark).as_ref().into();
@@ -347,7 +391,7 @@ fn log_command_on_mark(mark: &[u8]) {
     tracing::warn!(
         mark = ?String::from_utf8_lossy(mark),
         "a fenced command names the key of its own mark; a mark that is deleted no longer rejects stale holders, \
-         so let it expire with `keep_marks` instead"
+         so let it expire instead"
     );
 }
 

@@ -7,13 +7,15 @@
 -- ARGV[3]   the token's holder, in hexadecimal
 -- ARGV[4]   the token's resource, percent-encoded
 -- ARGV[5]   'claim' to raise the mark, or 'hold' to require that it belongs to this claim
--- ARGV[6]   the mark's TTL in milliseconds, or '0' for no expiry
+-- ARGV[6]   the mark's TTL in milliseconds, or '0' for no expiry. For the default retention, it is the server's
+--           eviction policy instead: 'noeviction', or 'unknown' for any other.
 -- ARGV[7]   the claim ID
 -- ARGV[8..] the command and its arguments, if any
 --
 -- Replies, of which each list begins with the call ID:
 --   {'ok', reply, claim ID}
 --   {'refused', sequence, holder}  the token is stale or a duplicate
+--   {'old', sequence}              the token has no mark and is too old; a new one must exceed the sequence
 --   {'forgotten'}                  the claim was lost
 --   {'other'}                      the mark belongs to another resource
 --   {'broken'}                     the key does not hold a valid mark
@@ -26,6 +28,25 @@
 local COMMAND_START = 8
 local mark_key, may_claim, ttl = KEYS[1], ARGV[5] ~= 'hold', ARGV[6]
 local token = {sequence = ARGV[2], holder = ARGV[3], resource = ARGV[4], claim_id = ARGV[7]}
+local has_floor = ttl == 'noeviction' or ttl == 'unknown'
+
+-- The default retention, in milliseconds. A token without a mark is too old after MAX_AGE. A mark lasts a day longer, so
+-- the clock can be set back by that much after the mark has expired.
+local HOUR, DAY = 3600000, 86400000
+local MAX_AGE, DEFAULT_TTL = 3456000000, '3542400000'
+
+-- Returns the mark's default TTL, and the token's age, which is negative if the issuer's clock is ahead.
+local function default_ttl()
+  -- With `lua-replicate-commands no`, Redis 6 would refuse a write after TIME.
+  pcall(redis.replicate_commands)
+  local time = redis.call('TIME')
+  local age = time[1] * 1000 + (time[2] - token.sequence) / 1000
+  if ttl == 'unknown' then
+    return '0', age
+  end
+  -- The mark must last until its own token is too old.
+  return age >= 0 and DEFAULT_TTL or string.format('%.0f', DEFAULT_TTL - age), age
+end
 
 local function call_command()
   return ARGV[COMMAND_START] ~= nil and redis.call(unpack(ARGV, COMMAND_START))
@@ -79,12 +100,28 @@ local too_long = refuse_if_too_long(#ARGV - COMMAND_START + 1)
 if too_long then
   return too_long
 end
-local claim, rejection = check_token(mark_key, token, may_claim, ttl)
+local claim, rejection = check_token(mark_key, token, may_claim)
 if rejection then
   return {ARGV[1], unpack(rejection)}
 end
+if has_floor and claim.is_new then
+  local age
+  ttl, age = default_ttl()
+  if claim.is_first and age >= MAX_AGE then
+    -- The floor rises with the clock, so a token just above it would be too old when it arrives.
+    return {ARGV[1], 'old', string.format('%.0f', token.sequence + (age - MAX_AGE + DAY) * 1000)}
+  end
+elseif ttl == 'noeviction' then
+  -- A renewal is a write that the replicas receive, so it happens at most hourly.
+  ttl = redis.call('PTTL', mark_key) < MAX_AGE + DAY - HOUR and default_ttl()
+elseif has_floor then
+  ttl = '0'
+end
 local succeeded, result
 if claim.is_new then
+  write_mark(mark_key, token, ttl)
+  succeeded, result = run_command()
+elseif not ttl then
   succeeded, result = run_command()
 elseif command_names_mark() or is_renewal_denied() then
   keep_mark(mark_key, ttl)

@@ -23,6 +23,11 @@ pub(super) struct Numbering {
 }
 
 impl Numbering {
+    /// Returns `true` if every token tells when it was issued. Redisson only increments a counter.
+    pub(super) fn follows_clock(self) -> bool {
+        self.keep_counters.is_some() && !self.redisson
+    }
+
     pub(super) fn apply_to(self, issuer: Issuer) -> Issuer {
         let issuer = if self.redisson { issuer.redisson() } else { issuer };
         match self.keep_counters {
@@ -45,6 +50,7 @@ impl Transport for FenceTransport {
         command: &'static str,
         key: &'a [u8],
         arguments: Vec<Bytes>,
+        policy_at: Option<usize>,
         timeout: Option<Duration>,
         has_effect: fn(&Value) -> bool,
     ) -> BoxFuture<'a, Result<Value, Error>> {
@@ -59,7 +65,7 @@ impl Transport for FenceTransport {
             if tokio::runtime::Handle::try_current().is_err() {
                 return Err(with_outcome(ErrorKind::Config, "a fenced call needs a tokio runtime", false));
             }
-            match router.send_fenced(command, key, &arguments, timeout, has_effect).await {
+            match router.send_fenced(command, key, &arguments, policy_at, timeout, has_effect).await {
                 Ok(Err(reply)) if Failure::of(&reply) == Failure::SharedReply => {
                     Err(with_outcome(reply.kind().clone(), reply.details(), true))
                 }

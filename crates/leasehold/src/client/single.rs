@@ -314,7 +314,7 @@ impl Client {
     /// This method does not fail. The client of an in-memory store returns a fence too, so that a test can build an
     /// application's state, but every call of that fence fails.
     pub fn redis_fence(&self, scope: impl Into<Arc<str>>) -> Result<RedisFence, Error> {
-        Ok(RedisFence::with_transport(self.fence_transport(), scope))
+        Ok(RedisFence::with_transport(self.fence_transport(), scope, self.numbering.follows_clock()))
     }
 
     /// Returns an issuer of fencing tokens for work that needs no lock. Sends nothing.

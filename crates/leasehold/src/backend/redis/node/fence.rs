@@ -54,6 +54,8 @@ pub(crate) struct FencedCall<'a> {
     /// The mark or the counter.
     pub(crate) key: &'a [u8],
     pub(crate) arguments: &'a [Bytes],
+    /// The index of an argument that becomes `noeviction` if the server is known to have that policy.
+    pub(crate) policy_at: Option<usize>,
     /// The attempt fails if it has no connection by then.
     pub(crate) connect_by: Moment,
     /// The same for its turn behind earlier commands.
@@ -132,8 +134,11 @@ impl FenceConnection {
         }
         let _in_flight = self.calls.note_sent(deadline);
         let unanswered = PingOnDrop(&self.needs_ping);
-        let reply =
-            self.link.links.send(session, call.command, call.arguments.to_vec(), remaining.into()).await;
+        let reply = self
+            .link
+            .links
+            .send(session, call.command, self.arguments_for(session, call), remaining.into())
+            .await;
         std::mem::forget(unanswered);
         let Err(error) = &reply else { return Ok(reply) };
         if is_demotion(error.details()) {
@@ -148,6 +153,18 @@ impl FenceConnection {
                 Err(self.explain_if_late(state.errors.command(error), deadline))
             }
         }
+    }
+
+    fn arguments_for(&self, session: &Session, call: FencedCall<'_>) -> Vec<Bytes> {
+        let mut arguments = call.arguments.to_vec();
+        if let Some(policy) = call.policy_at.and_then(|index| arguments.get_mut(index)) {
+            let process = self.state.process();
+            // After a restart or a failover, this connection can reach the new process before those of the locks do.
+            if process.run_id == session.run_id() && process.eviction.is_disabled() {
+                *policy = Bytes::from_static(b"noeviction");
+            }
+        }
+        arguments
     }
 
     /// Replaces the advice of a timeout that has fired late. The connection runs on the caller's runtime, so the server

@@ -29,6 +29,7 @@ impl Router {
         command: &'static str,
         key: &[u8],
         arguments: &[Bytes],
+        policy_at: Option<usize>,
         timeout: Option<Duration>,
         has_effect: fn(&Value) -> bool,
     ) -> Result<FencedReply> {
@@ -43,7 +44,16 @@ impl Router {
             // A large write on a slow link must keep its turn.
             let send_by = if place.is_some() { give_up_at } else { connect_by };
             let result = self
-                .attempt(FencedCall { command, key, arguments, connect_by, send_by, deadline, has_effect })
+                .attempt(FencedCall {
+                    command,
+                    key,
+                    arguments,
+                    policy_at,
+                    connect_by,
+                    send_by,
+                    deadline,
+                    has_effect,
+                })
                 .await;
             if !lacks_primary(&result) {
                 return result;

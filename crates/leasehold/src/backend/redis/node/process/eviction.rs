@@ -41,12 +41,19 @@ struct History {
     /// When the readings last showed that evictions hit locks, unless the danger has passed since.
     endangered_at: Option<Instant>,
     refusal: Option<BackendError>,
+    is_disabled: bool,
 }
 
 impl Evictions {
     /// Returns the error for an acquisition, if those are refused.
     pub(crate) fn refusal(&self) -> Option<BackendError> {
         self.history.lock().refusal.clone()
+    }
+
+    /// Returns `true` if the latest reading shows the policy `noeviction`. A `maxmemory` of 0 is not enough, because a
+    /// hosted service may hide its limit.
+    pub(crate) fn is_disabled(&self) -> bool {
+        self.history.lock().is_disabled
     }
 
     pub(super) fn has_volatile_policy(&self) -> bool {
@@ -73,6 +80,7 @@ impl Evictions {
         if reading.is_none() {
             *history = History::default();
         }
+        history.is_disabled = info_field(info, "maxmemory_policy:") == Some("noeviction");
         let policy = reading.filter(|reading| history.shows_danger(reading)).map(|reading| reading.policy);
         history.refusal = policy.map(|policy| {
             let message = format!(

@@ -1,6 +1,7 @@
 //! The connections of `Client::redis_fence`.
 
 mod failovers;
+mod old_marks;
 mod timeouts;
 
 use fred::error::{Error, ErrorKind as FredKind};

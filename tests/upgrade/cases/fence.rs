@@ -1,0 +1,26 @@
+//! Marks in Redis, which only the current library lets expire by default.
+
+use super::{TIMEOUT, with_clients};
+
+#[tokio::test]
+async fn each_fence_refuses_the_tokens_that_the_other_has_made_stale() {
+    with_clients(async |a, b| {
+        let guard = a.lock("orders:1").unwrap().acquire().await.unwrap();
+        let old = guard.token();
+        let scope = old.resource().strip_suffix(":1").unwrap();
+        let mark = format!("{scope}:mark");
+        let fence_a = a.redis_fence(scope).unwrap().timeout(TIMEOUT);
+        let fence_b = b.redis_fence(scope).unwrap().timeout(TIMEOUT);
+        fence_a.claim(&old, &mark).await.unwrap();
+        drop(guard);
+
+        let guard = b.lock("orders:1").unwrap().acquire().await.unwrap();
+        fence_b.claim(&guard.token(), &mark).await.unwrap();
+        assert!(fence_a.claim(&old, &mark).await.unwrap_err().is_refused());
+        // Both can use the mark of one hold.
+        fence_a.claim(&guard.token().to_string().parse().unwrap(), &mark).await.unwrap();
+        fence_b.claim(&guard.token(), &mark).await.unwrap();
+        assert!(fence_b.claim(&old.to_string().parse().unwrap(), &mark).await.unwrap_err().is_refused());
+    })
+    .await;
+}
