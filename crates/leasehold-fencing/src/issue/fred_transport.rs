@@ -35,7 +35,6 @@ impl FredTransport {
         command: &'static str,
         key: &[u8],
         arguments: Vec<Bytes>,
-        _: Option<usize>,
         timeout: Duration,
     ) -> Result<Resp3Frame, Error> {
         let options = Options {
@@ -60,6 +59,7 @@ impl Transport for FredTransport {
         command: &'static str,
         key: &'a [u8],
         arguments: Vec<Bytes>,
+        _policy_at: Option<usize>,
         timeout: Option<Duration>,
         _has_effect: fn(&Value) -> bool,
     ) -> BoxFuture<'a, Result<Value, Error>> {

@@ -65,9 +65,12 @@ end
 
 -- Returns the token's claim, or nil and the rejection reply. The caller must call `write_mark` if the claim is new, and
 -- `keep_mark` otherwise.
--- A token without a claim ID matches every claim of that token.
-local function check_token(key, token, may_claim)
-  local mark = read_mark(key, #token.resource + 65536)
+-- A token without a claim ID matches every claim of that token. `is_missing` saves the read if the key does not exist.
+local function check_token(key, token, may_claim, is_missing)
+  local mark
+  if not is_missing then
+    mark = read_mark(key, #token.resource + 65536)
+  end
   if mark == false then
     return nil, {'broken'}
   end
@@ -82,7 +85,7 @@ local function check_token(key, token, may_claim)
     return nil, {'forgotten'}
   end
   if verdict == 'newer' then
-    return {id = token.claim_id, is_new = true, is_first = not mark}
+    return {id = token.claim_id, is_new = true}
   end
   return {id = mark.claim_id, is_new = false}
 end

@@ -37,8 +37,6 @@ local MAX_AGE, DEFAULT_TTL = 3456000000, '3542400000'
 
 -- Returns the mark's default TTL, and the token's age, which is negative if the issuer's clock is ahead.
 local function default_ttl()
-  -- With `lua-replicate-commands no`, Redis 6 would refuse a write after TIME.
-  pcall(redis.replicate_commands)
   local time = redis.call('TIME')
   local age = time[1] * 1000 + (time[2] - token.sequence) / 1000
   if ttl == 'unknown' then
@@ -100,20 +98,27 @@ local too_long = refuse_if_too_long(#ARGV - COMMAND_START + 1)
 if too_long then
   return too_long
 end
-local claim, rejection = check_token(mark_key, token, may_claim)
+local remaining
+if has_floor then
+  -- With `lua-replicate-commands no`, Redis 6 would refuse a write after PTTL or TIME.
+  pcall(redis.replicate_commands)
+  remaining = redis.call('PTTL', mark_key)
+end
+local is_missing = remaining == -2
+local claim, rejection = check_token(mark_key, token, may_claim, is_missing)
 if rejection then
   return {ARGV[1], unpack(rejection)}
 end
 if has_floor and claim.is_new then
   local age
   ttl, age = default_ttl()
-  if claim.is_first and age >= MAX_AGE then
+  if is_missing and age >= MAX_AGE then
     -- The floor rises with the clock, so a token just above it would be too old when it arrives.
     return {ARGV[1], 'old', string.format('%.0f', token.sequence + (age - MAX_AGE + DAY) * 1000)}
   end
 elseif ttl == 'noeviction' then
   -- A renewal is a write that the replicas receive, so it happens at most hourly.
-  ttl = redis.call('PTTL', mark_key) < MAX_AGE + DAY - HOUR and default_ttl()
+  ttl = remaining < MAX_AGE + DAY - HOUR and default_ttl()
 elseif has_floor then
   ttl = '0'
 end
