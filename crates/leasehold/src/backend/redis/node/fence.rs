@@ -44,6 +44,9 @@ const PING_GRACE: Duration = Duration::from_secs(24 * 3_600);
 /// A timeout that fires later than this shows that the caller's runtime could not run in time.
 const MAX_TIMER_DELAY: Duration = Duration::from_millis(100);
 
+/// For this long after the first call, calls wait until the eviction policy has been read.
+const POLICY_WAIT: Duration = Duration::from_secs(1);
+
 /// The server's reply to a fenced command, which may be an error. That includes a [`Failure::SharedReply`].
 pub(crate) type FencedReply = std::result::Result<Value, Error>;
 
@@ -71,12 +74,14 @@ pub(crate) struct FenceConnection {
     calls: FenceCalls,
     credits: Semaphore,
     needs_ping: Notify,
+    policy_wait_ends: Moment,
 }
 
 impl FenceConnection {
     pub(super) fn new(state: Arc<NodeState>) -> Self {
         Self {
             link: FenceLink::new(Arc::clone(&state)),
+            policy_wait_ends: state.clock.now() + POLICY_WAIT,
             state,
             calls: FenceCalls::default(),
             credits: Semaphore::new(CREDITS),
@@ -193,8 +198,27 @@ impl FenceConnection {
         self.link.probe_if_silent();
         // No `PING` returns credits without a session, so a call that is refused must not wait for them.
         self.until(call.connect_by, self.link.session()).await??;
+        self.wait_for_policy(call).await;
         self.until(call.send_by, self.take_credits(call.arguments)).await?;
         self.until(call.connect_by, self.link.session()).await?
+    }
+
+    /// On a new node, the fence can connect before the monitor has its first reading. The first marks of a short-lived
+    /// client would then never expire. The call keeps half of its time, because it also works without the policy.
+    async fn wait_for_policy(&self, call: FencedCall<'_>) {
+        let now = self.state.clock.now();
+        if call.policy_at.is_none() || now >= self.policy_wait_ends {
+            return;
+        }
+        let reading = async {
+            let mut process = self.state.process();
+            while process.replaced.run_until_cancelled(process.eviction.until_first_reading()).await.is_none()
+            {
+                process = self.state.process();
+            }
+        };
+        let limit = self.policy_wait_ends.since(now).min(call.connect_by.since(now) / 2);
+        let _ = timeout(limit, Box::pin(reading)).await;
     }
 
     /// Runs a step that precedes the sending of a command.

@@ -12,6 +12,7 @@ use tracing::{info, warn};
 
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::backend::redis::conn::connection::info_field;
+use crate::base::Observable;
 
 /// With fewer keys that have an expiry, an eviction is likely to hit a lock.
 const FEW_KEYS: u64 = 50;
@@ -29,6 +30,8 @@ const NEARLY_FULL: u64 = 95;
 pub(crate) struct Evictions {
     history: Mutex<History>,
     hold_vanished: Notify,
+    /// `None` until the first reading.
+    is_disabled: Observable<Option<bool>>,
 }
 
 #[derive(Default)]
@@ -41,7 +44,6 @@ struct History {
     /// When the readings last showed that evictions hit locks, unless the danger has passed since.
     endangered_at: Option<Instant>,
     refusal: Option<BackendError>,
-    is_disabled: bool,
 }
 
 impl Evictions {
@@ -53,7 +55,11 @@ impl Evictions {
     /// Returns `true` if the latest reading shows the policy `noeviction`. A `maxmemory` of 0 is not enough, because a
     /// hosted service may hide its limit.
     pub(crate) fn is_disabled(&self) -> bool {
-        self.history.lock().is_disabled
+        *self.is_disabled.borrow() == Some(true)
+    }
+
+    pub(crate) async fn until_first_reading(&self) {
+        self.is_disabled.wait_for(Option::is_some).await;
     }
 
     pub(super) fn has_volatile_policy(&self) -> bool {
@@ -74,13 +80,13 @@ impl Evictions {
 
     /// Starts or ends the refusal, according to a reply to `INFO` from `server`.
     pub(super) fn note_reading(&self, server: &str, info: &str) {
+        self.is_disabled.replace(Some(info_field(info, "maxmemory_policy:") == Some("noeviction")));
         let reading = Reading::parse(info);
         let mut history = self.history.lock();
         let was_refusing = history.refusal.take().is_some();
         if reading.is_none() {
             *history = History::default();
         }
-        history.is_disabled = info_field(info, "maxmemory_policy:") == Some("noeviction");
         let policy = reading.filter(|reading| history.shows_danger(reading)).map(|reading| reading.policy);
         history.refusal = policy.map(|policy| {
             let message = format!(
