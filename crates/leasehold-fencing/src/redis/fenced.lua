@@ -101,7 +101,9 @@ end
 local remaining
 if has_floor then
   -- With `lua-replicate-commands no`, Redis 6 would refuse a write after PTTL or TIME.
-  pcall(redis.replicate_commands)
+  if not redis.REDIS_VERSION_NUM then
+    pcall(redis.replicate_commands)
+  end
   remaining = redis.call('PTTL', mark_key)
 end
 local is_missing = remaining == -2
