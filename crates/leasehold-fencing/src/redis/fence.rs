@@ -106,7 +106,10 @@ const TTL_INDEX: usize = 4;
 ///   next call succeeds if its claim has survived, so it does not reveal such a loss.
 /// - In a cluster, the mark and the command's keys need the same hash tag. Otherwise the call fails with `CROSSSLOT` and
 ///   nothing runs.
-/// - A command is sent again only if it has certainly not run, as after a redirection.
+/// - A command is sent again only if it has certainly not run, as after a redirection. Even a planned failover of a cluster
+///   can therefore fail a call with a temporary error.
+/// - With replicas, the client rewrites the mark without changing it, so that `WAIT` covers the call. That aborts the
+///   transaction of another client that has a `WATCH` on the mark.
 #[doc(alias = "ValkeyFence")]
 #[derive(Clone)]
 pub struct RedisFence {
