@@ -10,18 +10,22 @@
 --
 -- Tables
 --   The functions read and write fence_mark. A call that waits also reads pg_locks, pg_stat_activity and pg_database.
+--   fence_prune also reads pg_locks and pg_database.
 --
 -- Trigger
 --   The deferred trigger fence_refuse_autocommit on fence_mark fails a call that claims in autocommit mode. It runs only
 --   after a claim of fence_check, which describes its statement in the transaction's setting leasehold.claim.
 --
 -- Locks, all held until the caller's transaction ends
---   For each token, fence_check locks the mark's row and takes an advisory lock. Both are exclusive for a claim, and
+--   For each token, fence_check takes an advisory lock and locks the mark's row. Both are exclusive for a claim, and
 --   shared otherwise. A claim takes two more shared advisory locks, which show its sequence to other sessions.
 --   * Advisory locks use the server's lock table, which has max_locks_per_transaction entries per connection. A
 --     transaction that claims thousands of resources can fill it.
---   * Overlapping transactions with one token share the row lock, so each creates a multixact with one member per
---     open transaction. Before PostgreSQL 19, the server can store 4 billion members, and autovacuum must free them.
+--   * At READ COMMITTED, only one of a token's overlapping transactions locks the row, and a second advisory lock
+--     selects it. The others call pg_logical_emit_message and roll that back, so logical decoding delivers no message.
+--   * At higher levels, or without the privilege to call that function, they share the row lock. Each then creates a
+--     multixact with one member per open transaction. Before PostgreSQL 19, the server can store 4 billion members, and
+--     autovacuum must free them.
 --
 -- Waiting
 --   A claim waits for the open transactions of the previous holder, and other calls for that resource wait for the
@@ -50,7 +54,7 @@ DECLARE
     functions CONSTANT text := $functions$
 
 CREATE OR REPLACE FUNCTION @schema@.fence_check(tokens text) RETURNS void LANGUAGE plpgsql AS $body$
-<<leasehold_v4>>
+<<leasehold_v5>>
 DECLARE
     sorted CONSTANT text[] := @schema@.fence_split(tokens);
     token record;
@@ -98,8 +102,27 @@ BEGIN
         IF NOT pg_try_advisory_xact_lock_shared(lock_key) THEN
             RETURN 'shared';
         END IF;
-        PERFORM FROM @schema@.fence_mark
-        WHERE resource = token_resource AND seq = token_seq AND holder = token_holder FOR SHARE;
+        -- The advisory lock keeps claims out. A row lock that several transactions share would create multixacts. At
+        -- higher isolation levels, only the row lock detects a claim that was committed after the snapshot.
+        -- 3577 is pg_logical_emit_message, whose signature depends on the server's version.
+        IF current_setting('transaction_isolation') IN ('repeatable read', 'serializable')
+            OR pg_try_advisory_xact_lock(~lock_key)
+            OR has_function_privilege(3577::oid, 'EXECUTE') IS NOT TRUE
+        THEN
+            PERFORM FROM @schema@.fence_mark
+            WHERE resource = token_resource AND seq = token_seq AND holder = token_holder FOR SHARE;
+        ELSE
+            -- The claim may not be on disk yet. A commit flushes it only if the transaction has written to the WAL, as
+            -- a row lock does. A message that is rolled back does that too, and has no other effect.
+            BEGIN
+                ignored := pg_logical_emit_message(true, 'leasehold', '');
+                RAISE raise_exception;
+            EXCEPTION WHEN raise_exception THEN
+                NULL;
+            END;
+            PERFORM FROM @schema@.fence_mark
+            WHERE resource = token_resource AND seq = token_seq AND holder = token_holder;
+        END IF;
         RETURN CASE WHEN NOT FOUND THEN 'shared' END;
     END IF;
 
@@ -403,6 +426,11 @@ BEGIN
             SELECT resource FROM @schema@.fence_mark
             WHERE resource > prefix AND starts_with(resource, prefix) AND NOT starts_with(resource, '#floor:')
                 AND seq >= 1000000000000000 AND seq < cutoff
+                -- An open transaction may have only the advisory lock.
+                AND @schema@.fence_lock_key(resource) NOT IN (
+                    SELECT classid::bigint << 32 | objid::bigint FROM pg_locks
+                    WHERE locktype = 'advisory' AND objsubid = 1
+                        AND database = (SELECT oid FROM pg_database WHERE datname = current_database()))
             FOR UPDATE SKIP LOCKED
         ), deleted_marks AS (
             DELETE FROM @schema@.fence_mark WHERE resource IN (SELECT resource FROM old_marks) RETURNING seq

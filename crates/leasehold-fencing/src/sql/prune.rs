@@ -193,6 +193,9 @@ impl Batch {
         if let Some(end) = end_of_range(&self.prefix) {
             select.push_value(" AND resource < ", DB::ResourceColumn::from(end))?;
         }
+        if let Some(condition) = DB::has_no_other_lock(table) {
+            select.push(&format!(" AND {condition}"));
+        }
         select.push(&format!(" ORDER BY resource LIMIT {BATCH_SIZE}{}", DB::SYNTAX.skip_locked));
         select.fetch(connection).await?.iter().map(DB::decode_resource).collect()
     }

@@ -1,8 +1,12 @@
 //! The state of the installed SQL routines, `fence_check` and `fence_prune`.
 
-/// The version that the files in `migrations` state in their label, `leasehold_v<number>`.
-#[cfg(any(feature = "postgres", feature = "mysql"))]
-const VERSION: u32 = 4;
+/// The version that PostgreSQL's file in `migrations` states in its label, `leasehold_v<number>`.
+#[cfg(feature = "postgres")]
+pub(super) const POSTGRES_VERSION: u32 = 5;
+
+/// The version of MySQL's files. It is separate, because MySQL's users must upgrade the procedures by hand.
+#[cfg(feature = "mysql")]
+pub(super) const MYSQL_VERSION: u32 = 4;
 
 /// What a database has installed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,12 +26,12 @@ pub enum Routines {
 #[cfg(any(feature = "postgres", feature = "mysql"))]
 impl Routines {
     /// Returns the state for the label in `text`, which belongs to `fence_check`, or `None` if there is no label.
-    pub(super) fn from_label(text: &str, is_complete: bool) -> Option<Self> {
+    pub(super) fn from_label(text: &str, current: u32, is_complete: bool) -> Option<Self> {
         let (_, after_label) = text.split_once("leasehold_v")?;
         let version: u32 = after_label.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()?;
-        Some(match version {
-            ..VERSION => Self::Outdated,
-            VERSION if !is_complete => Self::Incomplete,
+        Some(match version.cmp(&current) {
+            std::cmp::Ordering::Less => Self::Outdated,
+            std::cmp::Ordering::Equal if !is_complete => Self::Incomplete,
             _ => Self::Current,
         })
     }

@@ -1,4 +1,13 @@
 //! Claims and the transactions opened under them. Each leads to the other, so they share a module.
+//!
+//! A [`FencedTx`] cannot stop the statements that follow an early end of its transaction. They run on sqlx's own
+//! connection, which has no hook before a statement, and `deref_mut` can neither fail nor await. These alternatives were
+//! rejected:
+//!
+//! - A session setting, such as `autocommit = 0` or a read-only default, outlives the transaction. sqlx sends only
+//!   `ROLLBACK` for a dropped transaction, so a cancelled task could leave the setting to the connection's next user.
+//!   Behind `PgBouncer`, it would reach other clients.
+//! - An extra level of nesting costs a round trip, and absorbs only the first savepoint that fails.
 
 use std::fmt;
 use std::io;

@@ -200,6 +200,11 @@ pub trait Statements: Driver {
     /// Returns a statement that sets a floor to at least `sequence`, as the text before and after the floor's name.
     fn raise_floor(table: &MarkTable, sequence: i64) -> [String; 2];
 
+    /// Returns the condition that no transaction has locked a mark, if one can do so without locking the mark's row.
+    fn has_no_other_lock(_: &MarkTable) -> Option<String> {
+        None
+    }
+
     /// Returns the start of a `DELETE` that visits only the rows which its `WHERE` clause names by key.
     fn delete_by_key(table: &MarkTable) -> String {
         format!("DELETE FROM {table}")

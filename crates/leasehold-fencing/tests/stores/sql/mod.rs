@@ -10,6 +10,7 @@ mod frozen;
 mod function;
 mod migrate;
 mod mysql;
+mod overlapping;
 mod parsers;
 mod paused_holder;
 mod pgbouncer;

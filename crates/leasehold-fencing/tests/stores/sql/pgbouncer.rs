@@ -7,7 +7,7 @@ use leasehold_testdb::{databases, server};
 use sqlx::postgres::{PgConnectOptions, PgPoolOptions};
 use sqlx::{PgPool, query, query_scalar};
 
-use super::{autocommit, migrate, prune, starvation};
+use super::{autocommit, migrate, overlapping, prune, starvation};
 
 const INCREMENT: &str = "UPDATE register SET value = value + 1 WHERE name = $1";
 
@@ -32,6 +32,7 @@ async fn works_wherever_plain_transactions_work() {
         drop(join_all((0..3).map(|_| pool.begin())).await);
         check(&direct, &pool).await;
         migrate::check_concurrent(&pool).await;
+        overlapping::check_claim_waits(&pool, Isolation::ReadCommitted).await;
         prune::check(&pool).await;
         starvation::check(&pool, PgFence::new("orders")).await;
     }

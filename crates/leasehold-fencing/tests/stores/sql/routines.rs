@@ -19,26 +19,32 @@ const POSTGRES_FUNCTIONS: &str = include_str!("../../../migrations/postgres_fenc
 const MYSQL_CHECK: &str = include_str!("../../../migrations/mysql_fence_check.sql");
 const MYSQL_PRUNE: &str = include_str!("../../../migrations/mysql_fence_prune.sql");
 
-/// The digest of the routines in each version from 2 on. A version that has been released must keep its digest.
-const DIGESTS: [(u32, &str); 3] = [
-    (2, "25a40627143e758b0621651b90f4940b6f5e1573"),
-    (3, "59c739218260d230e2a013f8f673d3c541203748"),
-    (4, "e2a7be2f843f5c13bd9862cfbe29ad6fafbcd25c"),
-];
+/// The current version of each database's routines, and their digest.
+const POSTGRES_VERSION: (u32, &str) = (5, "18ec18a4f46bb9a18e27683e46179032afc30979");
+const MYSQL_VERSION: (u32, &str) = (4, "9b868f2eb2c02b91c45d0bc61dfc1c22f28f0d85");
+
+/// The database does not store the installer that surrounds the functions, so that part has no version.
+fn without_installer(file: &str) -> &str {
+    file.split("$functions$").nth(1).unwrap()
+}
 
 #[test]
 fn changed_routine_has_a_new_version() {
-    // The database does not store the installer that surrounds the functions, so that part has no version.
-    let without_installer = POSTGRES_FUNCTIONS.split("$functions$").nth(1).unwrap();
-    let files = [without_installer, MYSQL_CHECK, MYSQL_PRUNE];
-    let (version, digest) = DIGESTS[DIGESTS.len() - 1];
-    assert_eq!(
-        sha1_smol::Sha1::from(files.concat()).digest().to_string(),
-        digest,
-        "a routine has changed, so add a version here, in the files and in src/sql/routines.rs"
-    );
-    assert!(files.iter().all(|file| file.contains(&format!("leasehold_v{version}"))));
-    assert!(include_str!("../../../src/sql/routines.rs").contains(&format!("VERSION: u32 = {version};")));
+    let check =
+        |name: &str, (version, digest): (u32, &str), files_of: fn(&Release) -> Vec<&str>, files: &[&str]| {
+            let advice =
+                "a routine has changed, so raise its version here, in the files and in src/sql/routines.rs";
+            assert_eq!(sha1_smol::Sha1::from(files.concat()).digest().to_string(), digest, "{advice}");
+            for release in RELEASES.iter().filter(|release| release.routine_version == version) {
+                assert!(files_of(release) == files, "{advice}");
+            }
+            assert!(files.iter().all(|file| file.contains(&format!("leasehold_v{version}"))));
+            let constant = format!("{name}_VERSION: u32 = {version};");
+            assert!(include_str!("../../../src/sql/routines.rs").contains(&constant));
+        };
+    let functions = [without_installer(POSTGRES_FUNCTIONS)];
+    check("POSTGRES", POSTGRES_VERSION, |release| vec![without_installer(release.postgres)], &functions);
+    check("MYSQL", MYSQL_VERSION, |release| release.mysql.to_vec(), &[MYSQL_CHECK, MYSQL_PRUNE]);
 }
 
 #[tokio::test]
@@ -54,8 +60,7 @@ async fn both_postgres_files_run_as_one_migration() {
 }
 
 /// Returns the releases whose routines a migration replaces.
-fn outdated_releases() -> impl Iterator<Item = &'static Release> {
-    let (current, _) = DIGESTS[DIGESTS.len() - 1];
+fn outdated_releases((current, _): (u32, &str)) -> impl Iterator<Item = &'static Release> + use<> {
     RELEASES.iter().filter(move |release| release.routine_version < current)
 }
 
@@ -76,7 +81,7 @@ async fn upgrade<DB: Dialect>(admin: &Pool<DB>, service: &Pool<DB>) -> bool {
 
 #[tokio::test]
 async fn upgrade_keeps_the_grants_in_postgres() {
-    for release in outdated_releases() {
+    for release in outdated_releases(POSTGRES_VERSION) {
         let Some((admin, _database)) = databases::postgres().await else { return };
         raw_sql("ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
             .execute(&admin)
@@ -108,7 +113,7 @@ async fn is_mariadb(pool: &MySqlPool) -> bool {
 
 #[tokio::test]
 async fn upgrade_keeps_the_grants_in_mariadb_and_is_left_to_the_user_in_mysql() {
-    for release in outdated_releases() {
+    for release in outdated_releases(MYSQL_VERSION) {
         for (admin, _database) in databases::mariadb_and_mysql().await {
             admin.install_routines_of(release).await;
             let service = connect_as_service(&admin, "DO 1").await;
@@ -201,7 +206,7 @@ async fn white_space_and_comments_are_not_damage_in_postgres() {
         ("indented", POSTGRES_FUNCTIONS.replace('\n', "\n\t  ")),
         ("no blank lines", POSTGRES_FUNCTIONS.replace("\n\n", "\n")),
         ("no spaces around an operator", POSTGRES_FUNCTIONS.replace(" := ", ":=")),
-        ("spaces in the label", POSTGRES_FUNCTIONS.replace("<<leasehold_v4>>", "<< leasehold_v4 >>")),
+        ("spaces in the label", POSTGRES_FUNCTIONS.replace("<<leasehold_v5>>", "<< leasehold_v5 >>")),
         ("no comments", code.join("\n")),
         ("line comments", POSTGRES_FUNCTIONS.replace("END IF;", "END IF; -- it's /* ours")),
         ("block comments", POSTGRES_FUNCTIONS.replace("END IF;", "END/** it's\n -- ours **/IF;")),

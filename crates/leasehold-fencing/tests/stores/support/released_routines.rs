@@ -7,7 +7,7 @@ pub(crate) struct Release {
     version: &'static str,
     pub(crate) routine_version: u32,
     pub(crate) postgres: &'static str,
-    mysql: &'static [&'static str],
+    pub(crate) mysql: &'static [&'static str],
 }
 
 /// Version 1 of `fence_check`.
@@ -41,7 +41,7 @@ pub(crate) const V0_7: Release = Release {
 };
 
 /// Version 4 of both routines.
-const V0_14: Release = Release {
+pub(crate) const V0_14: Release = Release {
     version: "0.14.0",
     routine_version: 4,
     postgres: include_str!("released/0.14.0/postgres_fence_check.sql"),

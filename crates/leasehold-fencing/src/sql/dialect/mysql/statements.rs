@@ -21,7 +21,7 @@ use crate::sql::dialect::traits::{
 };
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
-use crate::sql::routines::Routines;
+use crate::sql::routines::{MYSQL_VERSION, Routines};
 use crate::tokens::Tokens;
 use crate::verdict::Mark;
 
@@ -125,7 +125,7 @@ impl Statements for MySql {
         };
         let Some(check) = comment_of("fence_check").await? else { return Ok(Routines::Missing) };
         let prune = comment_of("fence_prune").await?;
-        Ok(match Routines::from_label(&check, prune.as_ref() == Some(&check)) {
+        Ok(match Routines::from_label(&check, MYSQL_VERSION, prune.as_ref() == Some(&check)) {
             Some(Routines::Incomplete) if prune.is_some() => Routines::Outdated,
             // A procedure without our label must not be replaced.
             state => state.unwrap_or(Routines::Current),

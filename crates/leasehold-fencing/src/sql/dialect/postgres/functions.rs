@@ -6,7 +6,7 @@ use sqlx::{AssertSqlSafe, Error, PgConnection, Row as _, raw_sql};
 
 use crate::migration::POSTGRES_FUNCTIONS;
 use crate::sql::mark_table::MarkTable;
-use crate::sql::routines::Routines;
+use crate::sql::routines::{POSTGRES_VERSION, Routines};
 use crate::sql_text::postgres_literal as literal;
 
 /// Matches a comment, or captures a lexeme: a string, a quoted name, a word or a symbol. The start and the end of a
@@ -20,7 +20,7 @@ pub(super) async fn state(connection: &mut PgConnection, table: &MarkTable) -> R
     let Some(check_body) = check_body else { return Ok(Routines::Missing) };
     let is_complete = row.try_get("is_complete")?;
     let has_trigger: bool = row.try_get("has_trigger")?;
-    Ok(match Routines::from_label(check_body, is_complete) {
+    Ok(match Routines::from_label(check_body, POSTGRES_VERSION, is_complete) {
         // Every version names its schema, and stops working if that is renamed.
         Some(Routines::Outdated) if !check_body.contains(" @schema@.fence_") => Routines::Missing,
         Some(Routines::Current) if is_complete && !has_trigger => Routines::WithoutTrigger,

@@ -2,10 +2,22 @@
 //!
 //! # Advisory locks
 //!
-//! The lock on the mark's row is what makes fencing safe, but PostgreSQL grants a shared row lock even if an
-//! exclusive one is waiting. Overlapping transactions of a stale holder could then keep a claim waiting
-//! indefinitely. Advisory locks are granted in order, so each transaction also takes a shared advisory
-//! lock, and a claim takes the exclusive one first.
+//! Each transaction takes a shared advisory lock, and a claim takes the exclusive one first. Advisory locks are granted
+//! in order. A row lock alone would not be enough, because PostgreSQL grants a shared one even if an exclusive one is
+//! waiting. Overlapping transactions of a stale holder could then keep a claim waiting indefinitely.
+//!
+//! # The row lock
+//!
+//! Transactions that share a row lock create multixacts, for which the server has limited space. At READ COMMITTED, only
+//! the transaction that wins a second advisory lock therefore locks the mark's row. `fence_check` follows the same rule.
+//! The other transactions replace each effect of the row lock:
+//!
+//! - It detects a claim that was committed after the statement's snapshot. They read the mark in a later statement.
+//!   Higher isolation levels keep their snapshot, so there every transaction locks the row.
+//! - It writes to the WAL, so even a commit without writes flushes the [`claim`]. They write a logical decoding message
+//!   and roll it back. A transaction ID alone does not make a commit flush, and flushing each claim would slow down
+//!   every hold.
+//! - It makes pruning skip the mark. Pruning also [looks for the advisory lock](has_no_advisory_lock).
 
 use std::time::Duration;
 
@@ -26,6 +38,9 @@ pub(super) const AMBIGUOUS_SCHEMA: &str = "
         nspname = current_user AND setting LIKE '%$user%'
         OR nspname <> 'public' AND source IN ('user', 'database user')
         OR (SELECT count(*) FROM pg_class WHERE relname = 'fence_mark' AND relkind IN ('r', 'p')) > 1)";
+
+/// Identifies `pg_logical_emit_message`, whose signature depends on the server's version.
+const EMIT_MESSAGE_OID: u32 = 3577;
 
 /// The SQL expressions for a token: either placeholders or literals.
 pub(super) struct Values {
@@ -135,16 +150,48 @@ pub(super) fn claim_or_abort(table: &MarkTable, values: &Values) -> String {
     )
 }
 
-/// `FOR SHARE` lets the transactions of one hold run concurrently, while a claim waits for all of them.
-/// `FOR UPDATE` would serialize them, and `FOR KEY SHARE` would not block a claim.
+/// Selects one row: the mark, and `skips_row_lock`. If that is true, the transaction has only the advisory lock, and
+/// must get the mark from [`read_mark_without_row_lock`].
 ///
-/// It selects nothing if a claim has or awaits the advisory lock. Waiting is left to [`wait_for_claims`],
+/// `FOR SHARE` lets the transactions of one hold run concurrently. `FOR UPDATE` would serialize them, and
+/// `FOR KEY SHARE` would not detect a claim.
+///
+/// The mark is NULL if a claim has or awaits the advisory lock. Waiting is left to [`wait_for_claims`],
 /// which can limit the wait without changing the timeouts of the caller's transaction.
 pub(super) fn lock_mark(table: &MarkTable, Values { resource, .. }: &Values) -> String {
+    let key = advisory_key(table, resource);
     format!(
-        "SELECT seq, holder FROM {table}
-         WHERE resource = {resource} AND pg_try_advisory_xact_lock_shared({}) FOR SHARE",
-        advisory_key(table, resource)
+        "SELECT seq, holder, skips_row_lock FROM (
+             SELECT CASE
+                 WHEN NOT pg_try_advisory_xact_lock_shared({key}) THEN NULL
+                 WHEN current_setting('transaction_isolation') IN ('repeatable read', 'serializable') THEN false
+                 WHEN pg_try_advisory_xact_lock(~{key}) THEN false
+                 ELSE has_function_privilege({EMIT_MESSAGE_OID}::oid, 'EXECUTE') IS TRUE END
+         ) AS advisory (skips_row_lock) LEFT JOIN LATERAL (
+             SELECT seq, holder FROM {table} WHERE resource = {resource} AND NOT skips_row_lock FOR SHARE
+         ) AS mark ON true"
+    )
+}
+
+/// Returns a simple query that writes to the WAL and selects the mark. The transaction must have the advisory lock.
+pub(super) fn read_mark_without_row_lock(table: &MarkTable, resource: &str) -> String {
+    format!(
+        "SAVEPOINT leasehold_wal; SELECT WHERE pg_logical_emit_message(true, 'leasehold', '') IS NULL;
+         ROLLBACK TO SAVEPOINT leasehold_wal; RELEASE SAVEPOINT leasehold_wal;
+         SELECT seq, holder FROM {table} WHERE resource = {}",
+        literal(resource)
+    )
+}
+
+/// The condition that no transaction has the advisory lock of a row in `table`. Taking that lock for each row could
+/// fill the server's lock table.
+pub(super) fn has_no_advisory_lock(table: &MarkTable) -> String {
+    format!(
+        "{} NOT IN (
+             SELECT classid::bigint << 32 | objid::bigint FROM pg_locks
+             WHERE locktype = 'advisory' AND objsubid = 1
+                 AND database = (SELECT oid FROM pg_database WHERE datname = current_database()))",
+        advisory_key(table, "resource")
     )
 }
 

@@ -198,12 +198,19 @@ impl Statements for Postgres {
         let Request { table, token, .. } = request;
         let rows = if uses_prepared_statements(connection) {
             let lock = query(AssertSqlSafe(sql::lock_mark(table, &Values::placeholders())));
-            lock.bind(token.resource()).fetch_all(connection).await?
+            lock.bind(token.resource()).fetch_all(&mut *connection).await?
         } else {
             let lock = sql::lock_mark(table, &Values::literals(token));
-            raw_sql(AssertSqlSafe(lock)).fetch_all(connection).await?
+            raw_sql(AssertSqlSafe(lock)).fetch_all(&mut *connection).await?
         };
-        rows.first().map_or(Ok(None), Self::decode_mark)
+        let row = rows.first().ok_or(Error::RowNotFound)?;
+        if row.try_get::<Option<bool>, _>("skips_row_lock")? == Some(true) {
+            let read = sql::read_mark_without_row_lock(table, token.resource());
+            let rows = raw_sql(AssertSqlSafe(read)).fetch_all(connection).await?;
+            return rows.first().map_or(Ok(None), Self::decode_mark);
+        }
+        let has_mark = row.try_get::<Option<i64>, _>("seq")?.is_some();
+        if has_mark { Self::decode_mark(row) } else { Ok(None) }
     }
 
     async fn wait_for_claims(
@@ -260,6 +267,10 @@ impl Statements for Postgres {
                  ON CONFLICT (resource) DO UPDATE SET seq = GREATEST(mark.seq, {sequence})"
             ),
         ]
+    }
+
+    fn has_no_other_lock(table: &MarkTable) -> Option<String> {
+        Some(sql::has_no_advisory_lock(table))
     }
 
     fn may_cache_statements(connection: &PgConnection) -> bool {
