@@ -248,7 +248,13 @@ impl<DB: Statements> Begun<DB> {
     ) -> Result<Vec<Option<Mark>>, Error> {
         let mut marks = Vec::new();
         for request in requests {
-            marks.push(DB::lock_mark(connection, request).await?);
+            let mark = DB::lock_mark(connection, request).await?;
+            marks.push(mark);
+            if mark.is_none() {
+                // The transaction will be rolled back, and may already be aborted.
+                marks.resize(requests.len(), None);
+                break;
+            }
         }
         Ok(marks)
     }

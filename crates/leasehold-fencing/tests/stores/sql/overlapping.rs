@@ -171,6 +171,13 @@ async fn role_that_may_not_emit_messages_shares_the_row_lock() {
     for method in CURRENT_METHODS {
         assert!(shares_the_row_lock(&service, method).await, "{method:?}");
     }
+
+    let fence = fence();
+    let tokens = [token("orders/1", 7, 1), token("orders/2", 7, 1)];
+    fence.begin_all(&service, &tokens).await.unwrap().commit().await.unwrap();
+    raw_sql("DELETE FROM fence_mark").execute(&admin).await.unwrap();
+    let outcome = fence.begin_all(&service, &tokens).await;
+    assert!(matches!(outcome, Err(FenceError::NoClaim { .. })), "{outcome:?}");
 }
 
 #[tokio::test]

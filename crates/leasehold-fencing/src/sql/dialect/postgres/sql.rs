@@ -42,6 +42,10 @@ pub(super) const AMBIGUOUS_SCHEMA: &str = "
 /// Identifies `pg_logical_emit_message`, whose signature depends on the server's version.
 const EMIT_MESSAGE_OID: u32 = 3577;
 
+/// The condition that all statements of the transaction use one snapshot.
+const KEEPS_SNAPSHOT: &str =
+    "current_setting('transaction_isolation') IN ('repeatable read', 'serializable')";
+
 /// The SQL expressions for a token: either placeholders or literals.
 pub(super) struct Values {
     pub(super) resource: String,
@@ -150,36 +154,35 @@ pub(super) fn claim_or_abort(table: &MarkTable, values: &Values) -> String {
     )
 }
 
-/// Selects one row: the mark, and `skips_row_lock`. If that is true, the transaction has only the advisory lock, and
-/// must get the mark from [`read_mark_without_row_lock`].
-///
 /// `FOR SHARE` lets the transactions of one hold run concurrently. `FOR UPDATE` would serialize them, and
 /// `FOR KEY SHARE` would not detect a claim.
 ///
-/// The mark is NULL if a claim has or awaits the advisory lock. Waiting is left to [`wait_for_claims`],
+/// It selects nothing if a claim has or awaits the advisory lock. Waiting is left to [`wait_for_claims`],
 /// which can limit the wait without changing the timeouts of the caller's transaction.
+///
+/// It also selects nothing if the transaction should use [`lock_mark_without_row`]. A statement that tells the two
+/// cases apart takes much longer to plan.
 pub(super) fn lock_mark(table: &MarkTable, Values { resource, .. }: &Values) -> String {
     let key = advisory_key(table, resource);
     format!(
-        "SELECT seq, holder, skips_row_lock FROM (
-             SELECT CASE
-                 WHEN NOT pg_try_advisory_xact_lock_shared({key}) THEN NULL
-                 WHEN current_setting('transaction_isolation') IN ('repeatable read', 'serializable') THEN false
-                 WHEN pg_try_advisory_xact_lock(~{key}) THEN false
-                 ELSE has_function_privilege({EMIT_MESSAGE_OID}::oid, 'EXECUTE') IS TRUE END
-         ) AS advisory (skips_row_lock) LEFT JOIN LATERAL (
-             SELECT seq, holder FROM {table} WHERE resource = {resource} AND NOT skips_row_lock FOR SHARE
-         ) AS mark ON true"
+        "SELECT seq, holder FROM {table}
+         WHERE resource = {resource} AND pg_try_advisory_xact_lock_shared({key}) AND (
+             {KEEPS_SNAPSHOT} OR pg_try_advisory_xact_lock(~{key})
+             OR has_function_privilege({EMIT_MESSAGE_OID}::oid, 'EXECUTE') IS NOT TRUE)
+         FOR SHARE"
     )
 }
 
-/// Returns a simple query that writes to the WAL and selects the mark. The transaction must have the advisory lock.
-pub(super) fn read_mark_without_row_lock(table: &MarkTable, resource: &str) -> String {
+/// Returns a simple query that takes only the advisory lock, writes to the WAL and reads the mark. Its first row says
+/// whether that has locked the mark. The second row is the mark, if there is one.
+pub(super) fn lock_mark_without_row(table: &MarkTable, resource: &str) -> String {
+    let resource = literal(resource);
     format!(
-        "SAVEPOINT leasehold_wal; SELECT WHERE pg_logical_emit_message(true, 'leasehold', '') IS NULL;
+        "SELECT NOT {KEEPS_SNAPSHOT} AND pg_try_advisory_xact_lock_shared({});
+         SAVEPOINT leasehold_wal; SELECT WHERE pg_logical_emit_message(true, 'leasehold', '') IS NULL;
          ROLLBACK TO SAVEPOINT leasehold_wal; RELEASE SAVEPOINT leasehold_wal;
-         SELECT seq, holder FROM {table} WHERE resource = {}",
-        literal(resource)
+         SELECT seq, holder FROM {table} WHERE resource = {resource}",
+        advisory_key(table, &resource)
     )
 }
 

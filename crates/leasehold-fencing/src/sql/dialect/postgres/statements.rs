@@ -35,6 +35,7 @@ const COMMIT: &str = "SAVEPOINT leasehold_end; COMMIT; BEGIN";
 
 const SERIALIZATION_FAILURE: &str = "40001";
 const LOCK_NOT_AVAILABLE: &str = "55P03";
+const INSUFFICIENT_PRIVILEGE: &str = "42501";
 
 /// How many errors from cancelled statements a rollback skips.
 const MAX_DEFERRED_ERRORS: u32 = 3;
@@ -78,6 +79,23 @@ async fn claim(
         raw_sql(AssertSqlSafe(claim)).fetch_all(connection).await?
     };
     Ok(!rows.is_empty())
+}
+
+/// Returns `None` if the mark is missing, or a claim is in progress. The transaction must then be rolled back.
+async fn lock_mark_without_row(
+    connection: &mut PgConnection,
+    Request { table, token, .. }: &Request<Postgres>,
+) -> Result<Option<Mark>, Error> {
+    let lock = sql::lock_mark_without_row(table, token.resource());
+    match raw_sql(AssertSqlSafe(lock)).fetch_all(connection).await {
+        Ok(rows) => match rows.as_slice() {
+            [is_locked, mark] if is_locked.try_get(0)? => Postgres::decode_mark(mark),
+            _ => Ok(None),
+        },
+        // A role that may not emit messages always locks the row, so it has met a claim or a missing mark.
+        Err(error) if has_code(&error, INSUFFICIENT_PRIVILEGE) => Ok(None),
+        Err(error) => Err(error),
+    }
 }
 
 impl Dialect for Postgres {
@@ -203,14 +221,10 @@ impl Statements for Postgres {
             let lock = sql::lock_mark(table, &Values::literals(token));
             raw_sql(AssertSqlSafe(lock)).fetch_all(&mut *connection).await?
         };
-        let row = rows.first().ok_or(Error::RowNotFound)?;
-        if row.try_get::<Option<bool>, _>("skips_row_lock")? == Some(true) {
-            let read = sql::read_mark_without_row_lock(table, token.resource());
-            let rows = raw_sql(AssertSqlSafe(read)).fetch_all(connection).await?;
-            return rows.first().map_or(Ok(None), Self::decode_mark);
+        match rows.first() {
+            Some(row) => Self::decode_mark(row),
+            None => lock_mark_without_row(connection, request).await,
         }
-        let has_mark = row.try_get::<Option<i64>, _>("seq")?.is_some();
-        if has_mark { Self::decode_mark(row) } else { Ok(None) }
     }
 
     async fn wait_for_claims(
