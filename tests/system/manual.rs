@@ -20,7 +20,7 @@ fn root() -> PathBuf {
 
 /// Returns the default of the detector's setting, the library's lease and the command's, from the table of leases.
 fn advised(detector: Detector) -> [Duration; 3] {
-    let page = fs::read_to_string(root().join("docs/leases.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/reference/deployments.md")).unwrap();
     let row = page.lines().find(|line| line.starts_with('|') && line.contains(detector.setting())).unwrap();
     let words: Vec<_> = row.split(' ').collect();
     let seconds = words.windows(2).filter(|pair| pair[1] == "s");
