@@ -13,13 +13,9 @@ use leasehold_fencing::{FencedCommand, RedisClaim, RedisFence};
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
-/// How long a lock stays held after its holder dies. It outlasts the loss of a replica. It need not outlast a failover,
-/// because the next call resumes at the checkpoint.
-const LEASE: Duration = Duration::from_secs(6);
-
 /// Creates the one client and the one fence of this process.
 pub(crate) async fn connect(url: &str) -> Result<(Client, RedisFence)> {
-    let client = Client::builder(url).lease(LEASE).connect().await?;
+    let client = Client::connect(url).await?;
     let fence = client.redis_fence("lock:export")?;
     Ok((client, fence))
 }

@@ -8,11 +8,14 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use leasehold::Client;
 use leasehold_examples::replica::{self, Replica};
-use leasehold_fencing::{FencedCommand, RedisFence};
+use leasehold_fencing::FencedCommand;
 
 use crate::service;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
+
+/// Shorter than the default, so that the next holder takes over sooner. It does not outlast a failover.
+const LEASE: Duration = Duration::from_secs(6);
 
 const PAGES: u64 = 9;
 const KILLED_AT: u64 = 4;
@@ -64,7 +67,8 @@ pub(crate) async fn run(url: &str) -> Result<()> {
 
 /// Runs an instance. A command is the ID of an export, optionally followed by the page at which to pause.
 pub(crate) async fn instance(url: &str, name: &str) -> Result<()> {
-    let (client, fence) = connect(url).await?;
+    let client = Client::builder(url).lease(LEASE).connect().await?;
+    let fence = client.redis_fence("lock:export")?;
     replica::serve(async |command| {
         let (id, pause_at) = match command.split_once(' ') {
             Some((id, page)) => (id, Some(page.parse::<u64>()?)),
@@ -101,7 +105,7 @@ fn pause() -> io::Result<()> {
 
 /// Returns the fields of the export. Deletes it and lets its mark expire, to leave the server clean.
 async fn take_export(url: &str, id: &str) -> Result<BTreeMap<String, String>> {
-    let (client, fence) = connect(url).await?;
+    let (client, fence) = service::connect(url).await.map_err(|error| error as Box<dyn Error>)?;
     let fence = fence.keep_marks(Duration::from_secs(10));
     let hash = format!("export:{{{id}}}");
     let guard = client.lock(&format!("lock:export:{id}"))?.acquire().await?;
@@ -110,8 +114,4 @@ async fn take_export(url: &str, id: &str) -> Result<BTreeMap<String, String>> {
     claim.call(FencedCommand::new("DEL").key(&hash)).await?;
     guard.release().await?.into_result()?;
     Ok(fields.convert()?)
-}
-
-async fn connect(url: &str) -> Result<(Client, RedisFence)> {
-    service::connect(url).await.map_err(|error| error as Box<dyn Error>)
 }

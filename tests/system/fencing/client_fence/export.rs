@@ -27,7 +27,7 @@ fn user() -> leasehold_testkit::Builder {
 async fn export_through_a_failover(url: &str, primary: &Server, replica: &Server, fail_over: impl AsyncFn()) {
     let (client, fence) = recipe::connect(url).await.unwrap();
     let rendered = Mutex::new(Vec::new());
-    // A failover outlasts the lease, which drops the work, so the faults run beside it.
+    // The faults run beside the work, which is dropped if a slow failover ends the hold.
     let (reached, mut reached_page) = tokio::sync::watch::channel(0);
     let (allow, allowed_page) = tokio::sync::watch::channel(FIRST_LOST - 1);
     let render = async |page| {
