@@ -11,7 +11,7 @@ use leasehold_testdb::tokens::{token, unique_name};
 use leasehold_testkit::eventually;
 use sqlx::{AssertSqlSafe, Executor, MySqlPool, PgPool, Pool, query_scalar, raw_sql};
 
-use crate::support::released_routines::{RELEASES, Release, ReleasedRoutines as _};
+use crate::support::released_routines::{RELEASES, ReleasedRoutines as _};
 use crate::support::warnings::Warnings;
 
 const POSTGRES_TABLE: &str = include_str!("../../../migrations/postgres.sql");
@@ -30,21 +30,25 @@ fn without_installer(file: &str) -> &str {
 
 #[test]
 fn changed_routine_has_a_new_version() {
-    let check =
-        |name: &str, (version, digest): (u32, &str), files_of: fn(&Release) -> Vec<&str>, files: &[&str]| {
-            let advice =
-                "a routine has changed, so raise its version here, in the files and in src/sql/routines.rs";
-            assert_eq!(sha1_smol::Sha1::from(files.concat()).digest().to_string(), digest, "{advice}");
-            for release in RELEASES.iter().filter(|release| release.routine_version == version) {
-                assert!(files_of(release) == files, "{advice}");
-            }
-            assert!(files.iter().all(|file| file.contains(&format!("leasehold_v{version}"))));
-            let constant = format!("{name}_VERSION: u32 = {version};");
-            assert!(include_str!("../../../src/sql/routines.rs").contains(&constant));
-        };
-    let functions = [without_installer(POSTGRES_FUNCTIONS)];
-    check("POSTGRES", POSTGRES_VERSION, |release| vec![without_installer(release.postgres)], &functions);
-    check("MYSQL", MYSQL_VERSION, |release| release.mysql.to_vec(), &[MYSQL_CHECK, MYSQL_PRUNE]);
+    let advice = "a routine has changed, so raise its version here, in the files and in src/sql/routines.rs";
+    let check = |name: &str, (version, digest): (u32, &str), files: &[&str]| {
+        assert_eq!(sha1_smol::Sha1::from(files.concat()).digest().to_string(), digest, "{advice}");
+        assert!(files.iter().all(|file| file.contains(&format!("leasehold_v{version}"))));
+        let constant = format!("{name}_VERSION: u32 = {version};");
+        assert!(include_str!("../../../src/sql/routines.rs").contains(&constant));
+    };
+    let functions = without_installer(POSTGRES_FUNCTIONS);
+    let procedures = [MYSQL_CHECK, MYSQL_PRUNE];
+    check("POSTGRES", POSTGRES_VERSION, &[functions]);
+    check("MYSQL", MYSQL_VERSION, &procedures);
+    for release in RELEASES {
+        if release.postgres_version == POSTGRES_VERSION.0 {
+            assert!(without_installer(release.postgres) == functions, "{advice}");
+        }
+        if release.mysql_version == MYSQL_VERSION.0 {
+            assert!(release.mysql == procedures, "{advice}");
+        }
+    }
 }
 
 #[tokio::test]
@@ -57,11 +61,6 @@ async fn both_postgres_files_run_as_one_migration() {
     raw_sql(AssertSqlSafe(script)).execute(&pool).await.unwrap();
     let fence = PgFence::new("orders").schema("shop");
     fence.check(&mut pool.begin().await.unwrap(), &token("orders/1", 7, 1)).await.unwrap();
-}
-
-/// Returns the releases whose routines a migration replaces.
-fn outdated_releases((current, _): (u32, &str)) -> impl Iterator<Item = &'static Release> + use<> {
-    RELEASES.iter().filter(move |release| release.routine_version < current)
 }
 
 /// `service` may only call the `fence_check` of an earlier release. Returns whether `admin` could upgrade it.
@@ -81,7 +80,7 @@ async fn upgrade<DB: Dialect>(admin: &Pool<DB>, service: &Pool<DB>) -> bool {
 
 #[tokio::test]
 async fn upgrade_keeps_the_grants_in_postgres() {
-    for release in outdated_releases(POSTGRES_VERSION) {
+    for release in RELEASES.iter().filter(|release| release.postgres_version < POSTGRES_VERSION.0) {
         let Some((admin, _database)) = databases::postgres().await else { return };
         raw_sql("ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
             .execute(&admin)
@@ -113,7 +112,7 @@ async fn is_mariadb(pool: &MySqlPool) -> bool {
 
 #[tokio::test]
 async fn upgrade_keeps_the_grants_in_mariadb_and_is_left_to_the_user_in_mysql() {
-    for release in outdated_releases(MYSQL_VERSION) {
+    for release in RELEASES.iter().filter(|release| release.mysql_version < MYSQL_VERSION.0) {
         for (admin, _database) in databases::mariadb_and_mysql().await {
             admin.install_routines_of(release).await;
             let service = connect_as_service(&admin, "DO 1").await;

@@ -5,7 +5,8 @@ use sqlx::{AssertSqlSafe, MySqlPool, PgPool, query_scalar, raw_sql};
 /// The files with which a release installs its routines.
 pub(crate) struct Release {
     version: &'static str,
-    pub(crate) routine_version: u32,
+    pub(crate) postgres_version: u32,
+    pub(crate) mysql_version: u32,
     pub(crate) postgres: &'static str,
     pub(crate) mysql: &'static [&'static str],
 }
@@ -13,7 +14,8 @@ pub(crate) struct Release {
 /// Version 1 of `fence_check`.
 pub(crate) const V0_5: Release = Release {
     version: "0.5.0",
-    routine_version: 1,
+    postgres_version: 1,
+    mysql_version: 1,
     postgres: include_str!("released/0.5.0/postgres_fence_check.sql"),
     mysql: &[include_str!("released/0.5.0/mysql_fence_check.sql")],
 };
@@ -21,7 +23,8 @@ pub(crate) const V0_5: Release = Release {
 /// Version 2 of `fence_check`, and the first `fence_prune`.
 const V0_6: Release = Release {
     version: "0.6.0",
-    routine_version: 2,
+    postgres_version: 2,
+    mysql_version: 2,
     postgres: include_str!("released/0.6.0/postgres_fence_check.sql"),
     mysql: &[
         include_str!("released/0.6.0/mysql_fence_check.sql"),
@@ -32,7 +35,8 @@ const V0_6: Release = Release {
 /// Version 3 of both routines.
 pub(crate) const V0_7: Release = Release {
     version: "0.7.0",
-    routine_version: 3,
+    postgres_version: 3,
+    mysql_version: 3,
     postgres: include_str!("released/0.7.0/postgres_fence_check.sql"),
     mysql: &[
         include_str!("released/0.7.0/mysql_fence_check.sql"),
@@ -43,7 +47,8 @@ pub(crate) const V0_7: Release = Release {
 /// Version 4 of both routines.
 pub(crate) const V0_14: Release = Release {
     version: "0.14.0",
-    routine_version: 4,
+    postgres_version: 4,
+    mysql_version: 4,
     postgres: include_str!("released/0.14.0/postgres_fence_check.sql"),
     mysql: &[
         include_str!("released/0.14.0/mysql_fence_check.sql"),
@@ -51,8 +56,16 @@ pub(crate) const V0_14: Release = Release {
     ],
 };
 
+/// Version 5 of PostgreSQL's functions.
+const V0_15: Release = Release {
+    version: "0.15.0",
+    postgres_version: 5,
+    postgres: include_str!("released/0.15.0/postgres_fence_check.sql"),
+    ..V0_14
+};
+
 /// Each release that changed a routine, oldest first. Entries are only ever added.
-pub(crate) const RELEASES: &[Release] = &[V0_5, V0_6, V0_7, V0_14];
+pub(crate) const RELEASES: &[Release] = &[V0_5, V0_6, V0_7, V0_14, V0_15];
 
 pub(crate) trait ReleasedRoutines {
     /// Replaces the installed routines with those of `release`.
@@ -100,6 +113,10 @@ fn released_routines_are_intact() {
         "95ac09994027ed44ad1305796b5e2315077241af",
         // 0.14.0
         "7f1b4ca9d0570a88dca9b4526114800818d1e293",
+        "deee3cd5edec77f7380c78974e71fc2e5ea86a60",
+        "8baeac83dadeb33354e8356a2c6172c6e04f9bb4",
+        // 0.15.0
+        "f4d3d10e5a5de5accbed7022dc99d0caa587b3f2",
         "deee3cd5edec77f7380c78974e71fc2e5ea86a60",
         "8baeac83dadeb33354e8356a2c6172c6e04f9bb4",
     ];
