@@ -4,9 +4,9 @@ use std::cell::RefCell;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use leasehold_testkit::eventually;
 use leasehold_testkit::redisson::JavaKind;
-use leasehold_tests::ms;
+use leasehold_testkit::{eventually, skip_optional};
+use leasehold_tests::{is_full_run, ms};
 use tokio::time::sleep;
 
 use super::fleet::{Fleet, Setup};
@@ -80,8 +80,13 @@ async fn redisson_gets_turns_against_three_leasehold_clients() {
     assert_alternation(Setup::Default, (3, 1), JavaKind::Plain).await;
 }
 
+/// The waiter has to win races against the JVM, which can take minutes on an overloaded machine. The simulation tests
+/// the same retries in virtual time.
 #[tokio::test]
 async fn leasehold_gets_turns_against_three_redisson_clients() {
+    if !is_full_run() {
+        return skip_optional("races against Redisson, which run with CI_FULL=1");
+    }
     assert_alternation(Setup::Default, (1, 3), JavaKind::Plain).await;
 }
 

@@ -1,4 +1,4 @@
-//! A release leaves the lock free for a moment if a Redisson client waits for it.
+//! Both libraries get turns at a lock that is shared with Redisson.
 
 use super::*;
 
@@ -22,5 +22,33 @@ fn waits_that_end_during_a_yield_leave_the_lock_free_for_redisson() {
         sleep(PROMPT).await;
         assert!(!rig.exists("a"));
         ends_within(YIELD, patient).await.map(drop).unwrap();
+    });
+}
+
+/// A waiter that only reacts to each unlock is always too late, because that takes a whole round trip.
+#[test]
+fn waiter_gets_a_turn_against_a_holder_that_locks_again_at_once() {
+    Rig::run(async |rig| {
+        // A round trip takes 4 ms.
+        rig.world.network().latency = 2..=2;
+        let lock_in_java = || {
+            rig.admin(&["HSET", "a", "java:1", "1"]);
+            rig.admin(&["PEXPIRE", "a", "30000"]);
+        };
+        lock_in_java();
+        let waiter = rig.spawn(&rig.lock);
+        let java = async {
+            loop {
+                sleep(ms(20)).await;
+                rig.admin(&["DEL", "a"]);
+                sleep(ms(3)).await;
+                if rig.exists("a") {
+                    return;
+                }
+                lock_in_java();
+            }
+        };
+        timeout(SECOND, java).await.expect("the waiter has lost every race");
+        ends_within(PROMPT, waiter).await.map(drop).unwrap();
     });
 }
