@@ -66,6 +66,18 @@ fn only_a_count_down_that_may_have_run_is_retried_for_45_seconds() {
     }
 }
 
+/// Its last attempt must still arrive within that minute, or it could count twice.
+#[test]
+fn count_down_with_a_long_command_timeout_is_retried_for_less_time() {
+    let configure = |builder: crate::ClientBuilder| builder.command_timeout(SECOND * 10);
+    Rig::run_with(Layout::Standalone, configure, async |rig| {
+        rig.plan("change", std::iter::once(RESET).chain(repeat(LOADING)));
+        let started = Instant::now();
+        rig.client.latch("b").unwrap().count_down().await.unwrap_err();
+        assert!((SECOND * 20..SECOND * 32).contains(&started.elapsed()), "{:?}", started.elapsed());
+    });
+}
+
 #[test]
 fn only_an_adoption_that_may_have_run_is_retried_for_its_lease() {
     for (fault, expected) in [(RESET, (true, 6)), (LOADING, (false, 3))] {
