@@ -119,8 +119,8 @@ fn default_clients_preserve_mutual_exclusion_through_failovers_and_replica_fault
     run_seeds(24..27);
 }
 
-/// This seed uses Sentinel and a lease of 30 s, whose grants last long enough to outlive the old primary.
+/// This seed uses Sentinel and the default lease, whose grants last long enough to outlive the old primary.
 #[test]
-fn default_clients_with_a_long_lease_preserve_mutual_exclusion_through_a_planned_failover() {
-    random::run(29);
+fn default_clients_with_the_default_lease_preserve_mutual_exclusion_through_a_planned_failover() {
+    random::run(61);
 }

@@ -257,7 +257,7 @@ impl Injector<'_> {
             // Default clients ask for a confirmation after 2 s, which can be before or after the promotion.
             deployment.set_detection(Duration::from_secs(self.rng.u64(1..=4)));
         }
-        // A later failover may wait in vain for the clients to count a replica that has lapsed.
+        // A later failover may be skipped, because it needs a replica that the clients still count.
         let mut needs_failover = self.plan.severity == Severity::Replication;
         while self.plan.severity != Severity::Clients
             && let Some(duration) = self.next().await

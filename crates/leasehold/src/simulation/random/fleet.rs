@@ -54,7 +54,8 @@ pub(super) struct Fleet {
 
 impl Fleet {
     pub(super) async fn start(world: &World, plan: Plan, deployment: &Deployment, history: &History) -> Self {
-        let builder = deployment.builder().lease(plan.lease);
+        let builder = deployment.builder();
+        let builder = if plan.has_default_lease() { builder } else { builder.lease(plan.lease) };
         let builder = match plan.waiting {
             Waiting::Off => builder.acknowledge(Ack::none()),
             Waiting::Fixed => builder.acknowledge(Ack::replicas(1)),
@@ -112,6 +113,9 @@ impl Fleet {
         let worker = || Worker::new(&self.shared, &process, link, &client, single.as_ref(), &work_starts);
         let mut tasks: Vec<_> = (0..WORKERS_PER_PROCESS).map(|_| process.spawn(worker().run())).collect();
         tasks.push(process.spawn(worker().run_schedule()));
+        if self.plan.has_default_lease() {
+            tasks.push(process.spawn(worker().run_long_holds()));
+        }
         self.members.push(Member { process, client, single, link, polls, tasks, work_starts });
     }
 

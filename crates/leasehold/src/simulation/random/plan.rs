@@ -104,6 +104,11 @@ impl Plan {
         }
     }
 
+    /// Returns `true` if the clients choose no lease. That of a long hold then grows on a server with replicas.
+    pub(super) fn has_default_lease(self) -> bool {
+        self.lease == Duration::from_secs(30) && !matches!(self.layout, Layout::Quorum(_))
+    }
+
     /// Returns `true` if the clients wait for a replica.
     pub(super) fn acknowledges(self) -> bool {
         self.layout.has_replicas() && self.waiting != Waiting::Off

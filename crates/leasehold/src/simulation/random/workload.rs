@@ -123,6 +123,21 @@ impl Worker {
         }
     }
 
+    /// Keeps a lock for long enough that its lease grows, or is capped by `max_hold`.
+    pub(super) async fn run_long_holds(mut self) {
+        let unlimited = self.any.lock("long").unwrap().max_wait(Duration::from_secs(5));
+        let limited = unlimited.clone().max_hold(Duration::from_secs(40)).unwrap();
+        while !self.shared.stop.is_cancelled() && !self.process.is_closing() {
+            sleep(self.millis_up_to(800)).await;
+            let lock = if self.rng.bool() { &limited } else { &unlimited };
+            let mut operation = self.begin(lock.name(), Share::LOCK);
+            let Some(guard) = tolerate(lock.acquire().await) else { continue };
+            operation.acquired(&guard);
+            operation.work_for(Duration::from_secs(10) + self.millis_up_to(20_000)).await;
+            self.release(operation, guard).await;
+        }
+    }
+
     pub(super) async fn run_schedule(self) {
         let Some(client) = &self.client else { return };
         let slot = Slot::cron(Schedule::new("*/5 * * * * *", "UTC").unwrap()).attempts(2).unwrap();
