@@ -62,7 +62,8 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
 
 /// Returns the mean time of a call, in seconds.
 async fn round(client: &Client, tasks: u32) -> Result<f64, Failure> {
-    let (fence, token) = (client.redis_fence("job")?, Token::new("job", 1, [1; 16])?);
+    let fence = client.redis_fence("job")?;
+    let token = Token::new("job", 1, [1; 16])?;
     let claims = try_join_all((0..tasks).map(|task| fence.claim(&token, format!("mark:{task}")))).await?;
     let started = Instant::now();
     let tasks_in_flight = claims.into_iter().enumerate().map(|(task, claim)| {

@@ -55,7 +55,8 @@ fn has_variable(text: &str) -> bool {
 /// Finds `$NAME`. Inside a word, the name must be in capitals, because `Outer$Inner` is the name of a Java class.
 fn has_bare_variable(text: &str) -> bool {
     text.match_indices('$').any(|(index, _)| {
-        let (before, rest) = (&text[..index], &text[index + 1..]);
+        let before = &text[..index];
+        let rest = &text[index + 1..];
         let name = rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next().unwrap_or_default();
         let is_class = before.ends_with(char::is_alphanumeric) && name.contains(char::is_lowercase);
         starts_with_name(name) && !is_class

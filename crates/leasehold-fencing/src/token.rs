@@ -20,9 +20,9 @@ use crate::verdict::{Mark, Verdict};
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::Token;
 ///
-/// let token = Token::new("orders/42", 1_796_102_523_062_959, [0x6f; 16])?;
+/// let token = Token::new("orders/42", 7, [0x6f; 16])?;
 /// let text = token.to_string();
-/// assert_eq!(text, "orders/42@1796102523062959:6f6f6f6f6f6f6f6f6f6f6f6f6f6f6f6f");
+/// assert_eq!(text, "orders/42@7:6f6f6f6f6f6f6f6f6f6f6f6f6f6f6f6f");
 /// assert_eq!(text.parse::<Token>()?, token);
 /// # Ok(()) }
 /// ```

@@ -58,7 +58,9 @@ pub(super) async fn acquire(
         if reply.is_none() {
             gate::check_reply(state)?;
             state.admission.force(link);
-            (waits, unacknowledged, sent) = (false, None, Instant::now());
+            waits = false;
+            unacknowledged = None;
+            sent = Instant::now();
         }
     }
     let mut reply = match reply {

@@ -32,7 +32,8 @@ impl Listing {
         if links.is_empty() || !is_identified {
             return Self::Unclear;
         }
-        let (mut online, mut proven) = (0, 0);
+        let mut online = 0;
+        let mut proven = 0;
         // Kvrocks reports no state, and Dragonfly no offset.
         for link in links.into_iter().filter(|link| has(link, "state=online") || !link.contains("state=")) {
             online += 1;
