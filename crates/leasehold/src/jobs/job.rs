@@ -175,6 +175,8 @@ impl Lock {
     /// The slots keep their successes and attempts, so this does not make the work run again. A host that still runs
     /// the job creates a new record. The record includes the job's pause, so this logs a warning if it ends one.
     ///
+    /// If the client has to repeat the command, the result describes the last attempt.
+    ///
     /// # Errors
     ///
     /// See [`job_status`](Self::job_status).

@@ -145,7 +145,8 @@ impl Lock {
     /// # Errors
     ///
     /// [`ErrorKind::Invalid`] if `reason` exceeds 256 bytes, in which case nothing is sent. It also fails if the server
-    /// refuses or cannot be reached in three attempts, or if no majority of a quorum stores the request.
+    /// refuses or cannot be reached in three attempts, or if no majority of a quorum stores the request. If a reply or an
+    /// acknowledgement is missing and the hold then ends, the call fails, because it is unknown whether the holder was asked.
     ///
     /// # Cancel safety
     ///

@@ -1,12 +1,13 @@
 //! Inspects a lock, asks an inspected holder to stop, and releases an inspected hold by force.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures_util::{FutureExt as _, TryFutureExt as _};
+use parking_lot::Mutex;
 use tracing::{debug, warn};
 
 use super::retry::send_with_retries;
-use crate::backend::api::{BackendError, BackendErrorKind, Release, ReleaseReply, RequestStop, Target};
+use crate::backend::api::{BackendError, BackendErrorKind, Call, Release, ReleaseReply, RequestStop, Target};
 use crate::base::{Keys, OwnerId};
 use crate::engine::context::Context;
 use crate::engine::events::waitlist;
@@ -27,6 +28,7 @@ pub(crate) async fn inspect_shared(context: &Context, keys: &Keys) -> Result<See
 }
 
 /// Asks `holder` to stop, if it still holds the lock. A holder whose owner ID has an unknown format cannot be asked.
+/// Fails if the hold has ended, and an earlier attempt may have reached its holder.
 pub(crate) async fn request_stop(
     context: &Context,
     keys: &Keys,
@@ -36,12 +38,17 @@ pub(crate) async fn request_stop(
     let Ok(owner) = holder.owner().parse::<OwnerId>() else {
         return Ok(StopOutcome::Unsupported);
     };
+    let sent = context.now();
     let send = || {
         context.backend.request_stop(RequestStop { keys, owner, reason }, context.settings.command_timeout)
     };
-    // The reply is `false` if the owner no longer has a hold.
-    if !send_with_retries(context, keys, Phase::Inspect, send).await? {
-        return Ok(StopOutcome::Changed);
+    let (is_held, unknown) = send_change(context, keys, send).await?;
+    if !is_held {
+        // The holder may have obeyed an earlier attempt.
+        return match unknown {
+            Some(cause) => Err(context.annotate(ended_after(&cause), keys, Phase::Inspect, sent)),
+            None => Ok(StopOutcome::Changed),
+        };
     }
     debug!(lock = keys.name(), %owner, token = holder.token(), reason, "asked the holder to stop");
     Ok(StopOutcome::Requested)
@@ -74,17 +81,7 @@ async fn release_by_force(context: &Context, keys: &Keys, target: Target<'_>) ->
     // A forced release frees the lock at once, without the holder's minimum hold time. It leaves no tombstone, because
     // only the holder's own client knows whether one of its requests may still arrive.
     let request = Release { keys, target, tombstone: None, min_hold: Duration::ZERO };
-    // Set if an attempt has failed but may have run. A later `NotHeld` could then be the result of that attempt.
-    let reply_lost = AtomicBool::new(false);
-    let reply = send_with_retries(context, keys, Phase::Inspect, || {
-        let reply = context.backend.release(request, timeout);
-        Box::pin(async {
-            let reply = reply.await;
-            reply_lost.fetch_or(reply.as_ref().is_err_and(|error| error.may_have_run), Ordering::Relaxed);
-            reply
-        })
-    })
-    .await?;
+    let (reply, unknown) = send_change(context, keys, || context.backend.release(request, timeout)).await?;
     // The release may have handed the lock to one of this client's waiters, whose grant is in the reply.
     waitlist::handle_reply_grants(context, keys, &reply, sent);
     match reply.body {
@@ -98,11 +95,34 @@ async fn release_by_force(context: &Context, keys: &Keys, target: Target<'_>) ->
             warn!(lock = keys.name(), owner, token, kind, "released by force");
             Ok(Evicted::Freed)
         }
-        ReleaseReply::NotHeld { .. } if reply_lost.into_inner() => {
-            let message = "the inspected hold has ended, but a reply was lost, so it is unknown whether this call ended it";
-            let error = BackendError::maybe_applied(BackendErrorKind::TimedOut, message);
-            Err(context.annotate(error.into(), keys, Phase::Inspect, sent))
-        }
-        ReleaseReply::NotHeld { .. } => Ok(Evicted::Changed),
+        ReleaseReply::NotHeld { .. } => match unknown {
+            Some(cause) => Err(context.annotate(ended_after(&cause), keys, Phase::Inspect, sent)),
+            None => Ok(Evicted::Changed),
+        },
     }
+}
+
+/// Sends a request that can end a hold, and retries temporary failures. Also returns the error of an earlier attempt
+/// that may have run, because the reply can show the effect of that attempt.
+async fn send_change<'a, T: 'a>(
+    context: &Context,
+    keys: &Keys,
+    request: impl Fn() -> Call<'a, T>,
+) -> Result<(T, Option<BackendError>), Error> {
+    let unknown = Mutex::new(None);
+    let note_unknown = |error: &BackendError| {
+        if error.may_have_run {
+            *unknown.lock() = Some(error.clone());
+        }
+    };
+    let send = || request().inspect_err(note_unknown).boxed();
+    let reply = send_with_retries(context, keys, Phase::Inspect, send).await?;
+    Ok((reply, unknown.into_inner()))
+}
+
+/// Returns the error for a hold that is gone after an attempt that has failed with `cause`, but may have run.
+fn ended_after(cause: &BackendError) -> Error {
+    let message =
+        format!("the inspected hold has ended, but it is unknown whether this call caused that: {cause}");
+    BackendError::maybe_applied(BackendErrorKind::TimedOut, message).into()
 }

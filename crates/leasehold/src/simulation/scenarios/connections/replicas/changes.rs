@@ -212,3 +212,20 @@ fn a_party_that_has_passed_before_a_late_acknowledgement_does_not_queue_again() 
         first.and(last).unwrap();
     });
 }
+
+#[test]
+fn a_request_to_stop_that_is_obeyed_but_not_acknowledged_fails() {
+    Fixture::run(OneAddress, async |f| {
+        let lock = used_client(&f, f.builder().acknowledge(Ack::replicas(1))).await.1;
+        let guard = hold(&lock).await;
+        let seen = lock.inspect().await.unwrap();
+        f.freeze(1..2, true);
+        let obey = async {
+            guard.stop_requested().await;
+            release(guard).await;
+        };
+        let error = join!(lock.request_stop(&seen, "why"), obey).0.unwrap_err();
+        assert!(error.may_have_changed_server());
+        assert!(error.to_string().contains("0 of 1 replicas acknowledged"), "{error}");
+    });
+}
