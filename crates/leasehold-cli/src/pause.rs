@@ -32,7 +32,6 @@ pub(crate) async fn pause(settings: &Settings, Pause { name, reason, duration }:
     } else {
         info!(lock = name, "no run is in progress");
     }
-    info!(lock = name, "a host whose leasehold is too old to have `pause` ignores the pause");
     Ok(exit::OK)
 }
 

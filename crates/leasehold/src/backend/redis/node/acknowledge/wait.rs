@@ -136,8 +136,8 @@ impl<'a> Wait<'a> {
         *history = History::default();
         warn!(
             server,
-            "only {replicas} of {required} replicas acknowledge in time; locks no longer wait for the others, so a \
-             failover can lose locks until they are back"
+            "only {replicas} of {required} replicas acknowledge in time; the client no longer waits for the others, so a \
+             failover can lose locks and other recent changes until they are back"
         );
         Ok(())
     }
