@@ -39,7 +39,7 @@ pub(crate) async fn export<F: Future<Output = Result<String>>>(
     pages: u64,
     render: impl Fn(u64) -> F,
 ) -> Result<()> {
-    // The braces are a hash tag, which keeps both keys in one slot of a cluster.
+    // The braces are a hash tag, which keeps the data and its mark in one hash slot of a cluster.
     let hash = format!("export:{{{id}}}");
     let mark = format!("mark:export:{{{id}}}");
     let lock = client.lock(&format!("lock:export:{id}"))?;
