@@ -63,7 +63,10 @@ async fn a_nested_attempt_writes_only_the_records_of_its_slot() {
     let job = status(&lock).await;
     assert!(!job.is_failed() && job.last_failure().is_none() && job.lost_runs() == 0, "{job:?}");
     assert_eq!(job.last_success().unwrap().holder(), success.holder());
-    assert_eq!(log.warnings(), [""; 0]);
+    let mut warnings = log.warnings();
+    // The test Sentinels never detect a failure, which causes this unrelated warning.
+    warnings.retain(|line| !line.contains("a failover takes too long"));
+    assert_eq!(warnings, [""; 0]);
 }
 
 #[tokio::test]
