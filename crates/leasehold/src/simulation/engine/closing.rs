@@ -36,7 +36,7 @@ fn tasks_end_with_the_last_guard_that_has_outlasted_repeated_closing() {
     Rig::run(async |rig| {
         let guard = rig.hold("a", LEASE).await;
         rig.client.close_within(SHORT).await;
-        rig.client.close_within(SHORT).await;
+        timeout(SHORT, rig.client.close_within(LEASE)).await.expect("the second call waits for its limit");
         assert!(rig.exists("a"));
         assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Closed));
         sleep(SHORT).await;
