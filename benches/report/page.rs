@@ -92,5 +92,8 @@ fn run(sections: &[Results]) -> Option<String> {
 fn distinct(values: impl Iterator<Item = String>) -> String {
     let mut seen = BTreeSet::new();
     let values: Vec<_> = values.filter(|value| !value.is_empty() && seen.insert(value.clone())).collect();
-    values.join(" and ")
+    match values.split_last() {
+        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => values.concat(),
+    }
 }
