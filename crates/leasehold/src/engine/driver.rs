@@ -214,6 +214,11 @@ async fn close_in_runtime(driver: &Arc<Driver>, within: Duration) {
     if context.is_forked() {
         return;
     }
+    // An earlier call has given up on the releases. Waiting for them again would take all of `within` if a guard is left.
+    if driver.has_timed_out.load(Ordering::Relaxed) {
+        let _ = tokio::time::timeout(within, context.spawned.finished()).await;
+        return;
+    }
     // Each step first advances the lifecycle, so that a concurrent call cannot add an owner or a hold that it would miss.
     let waiters = cancel_waits(context, Lifecycle::Draining);
     context.closing.cancel();
@@ -239,10 +244,7 @@ async fn close_in_runtime(driver: &Arc<Driver>, within: Duration) {
         // `end_holds` has counted each hold's release as unfinished, even if it must wait for work or a guard. So this
         // also waits for those, while the holds are still renewed.
         context.cleanup.idle().await;
-        // After a timeout, the tasks stay for as long as a guard can still release its lock.
-        if !driver.has_timed_out.load(Ordering::Relaxed) {
-            driver.stop().await;
-        }
+        driver.stop().await;
     };
     if tokio::time::timeout(within, graceful).await.is_err()
         && !driver.has_timed_out.swap(true, Ordering::Relaxed)
