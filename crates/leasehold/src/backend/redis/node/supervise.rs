@@ -191,11 +191,14 @@ impl Supervisor<'_> {
                 state.encoder.set_push_run_id(session.channel_id());
             }
         } else if let Some(previous) = previous.take() {
+            let may_reply =
+                previous.destination.moved.is_cancelled() || previous.session.stalled_since().is_none();
             if let Role::Fence(calls) = self.role
-                && previous.destination.moved.is_cancelled()
+                && may_reply
                 && !previous.session.ended.is_cancelled()
             {
-                // The connection still works, and its new address may lead to the same server.
+                // A demoted server refuses the calls in flight, and a new address may lead to the same server. Without
+                // their replies, those calls could not tell whether they have run.
                 self.links.withdraw(self.link);
                 calls.until_ended(&previous.session, &state.clock).await;
             }

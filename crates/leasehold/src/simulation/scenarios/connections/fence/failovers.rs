@@ -114,3 +114,19 @@ fn ten_thousand_calls_wait_for_a_primary_until_the_client_has_closed() {
         }
     });
 }
+
+#[test]
+fn a_write_in_flight_to_a_demoted_primary_gets_its_refusal_and_is_sent_again() {
+    Fixture::run(Sentinel, async |mut f| {
+        let claim = claim_of(&f.connect(Client::builder("redis://redis-0a")).await).await;
+        sleep(SECOND).await;
+        f.deployment.replace_primary(0).await;
+        // The refusal of the first write opens a new connection while the second is still on its way.
+        let mut faults = [None, Some(RequestFault::Delayed(MOMENT))].into_iter();
+        f.world.network().on_request(f.process.host, move |name| {
+            if name.starts_with(b"EVAL") { faults.next().flatten() } else { None }
+        });
+        let (first, second) = join!(increment(&claim), increment(&claim));
+        assert_eq!(first.unwrap().max(second.unwrap()), Some(2));
+    });
+}
