@@ -33,7 +33,7 @@ const CROWD: u32 = 500;
 const LIMIT: Duration = Duration::from_millis(150);
 const WAIT_ROUND: Duration = Duration::from_millis(750);
 /// Outlasts the benchmark, because Redisson does not renew a permit.
-const HOLDER_LEASE: Duration = Duration::from_secs(10 * 60);
+const HOLDER_LEASE: Duration = Duration::from_mins(10);
 
 #[derive(Clone, Copy)]
 struct Primitive {

@@ -132,7 +132,7 @@ pub(crate) async fn install(select: impl Fn(&Peer) -> bool) {
 }
 
 /// The timeout for one build step. The first run downloads and compiles all dependencies.
-const STEP_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+const STEP_TIMEOUT: Duration = Duration::from_mins(30);
 
 impl Peer {
     /// Installs and builds what this peer needs, once for its language. The first time takes minutes.

@@ -192,4 +192,4 @@ pub async fn wait_for_waiters(lock: &Lock, count: u64, timeout: Duration) {
 }
 
 /// The retention of a named slot whose records must outlast the test.
-pub const WEEK: std::time::Duration = std::time::Duration::from_secs(7 * 24 * 3600);
+pub const WEEK: std::time::Duration = std::time::Duration::from_hours(7 * 24);

@@ -15,7 +15,7 @@ use crate::text::print_line;
 
 /// How long a counter written by `fence raise` is kept if no token is issued. The lock's clients may use
 /// plain tokens, which would restart at 1 if the counter expired first.
-const KEEP_RAISED: Duration = Duration::from_secs(24 * 3600);
+const KEEP_RAISED: Duration = Duration::from_hours(24);
 
 /// The time that a call on a counter gets without `--timeout`, apart from [`REPLICA_PAUSE`].
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);

@@ -10,17 +10,18 @@
 
 use std::process::ExitCode;
 
-cfg_if::cfg_if! {
-    if #[cfg(all(target_os = "linux", not(leasehold_portable)))] {
+cfg_select! {
+    all(target_os = "linux", not(leasehold_portable)) => {
         mod run;
         mod signals;
-    } else if #[cfg(unix)] {
+    }
+    unix => {
         use platform::run;
     }
 }
 
-cfg_if::cfg_if! {
-    if #[cfg(unix)] {
+cfg_select! {
+    unix => {
         mod acquire;
         mod args;
         mod clock;
@@ -50,7 +51,8 @@ cfg_if::cfg_if! {
         fn main() -> ExitCode {
             dispatch::main()
         }
-    } else {
+    }
+    _ => {
         fn main() -> ExitCode {
             eprintln!("leasehold: the command needs Linux; on this system, run it in a container or use the library");
             ExitCode::FAILURE

@@ -9,7 +9,7 @@ use tracing::warn;
 
 use crate::log::SCHEDULE;
 
-const DAY: Duration = Duration::from_secs(24 * 3600);
+const DAY: Duration = Duration::from_hours(24);
 
 /// How long an occurrence that `--slot` selects stays closed at least.
 pub(crate) const MIN_RETENTION: Duration = DAY.saturating_mul(7);

@@ -12,7 +12,7 @@ use crate::lua;
 use crate::transport::Transport;
 
 /// The longest expiry that a script sets, which is about a century. The server rejects one near [`Duration::MAX`].
-pub(crate) const MAX_EXPIRY: Duration = Duration::from_secs(100 * 366 * 24 * 3600);
+pub(crate) const MAX_EXPIRY: Duration = Duration::from_hours(100 * 366 * 24);
 
 /// The fragments that a script can insert with a `--@include name` line.
 const FRAGMENTS: [(&str, &str); 5] = [

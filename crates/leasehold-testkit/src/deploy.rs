@@ -15,7 +15,7 @@ use crate::slot::slot_of;
 use crate::topology::{Cluster, Sentinel};
 
 /// A failure detection time that no test reaches. A stopped server then stays the primary, as a standalone one does.
-const NEVER: Duration = Duration::from_secs(24 * 3_600);
+const NEVER: Duration = Duration::from_hours(24);
 
 /// The lock names that most tests use. A cluster stores them on its home node.
 const HOME_NAMES: [&str; 2] = ["a", "warm"];

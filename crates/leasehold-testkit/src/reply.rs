@@ -93,7 +93,7 @@ impl Reply {
     #[track_caller]
     pub fn pairs(&self) -> Vec<(String, String)> {
         let texts = self.texts();
-        texts.chunks_exact(2).map(|pair| (pair[0].clone(), pair[1].clone())).collect()
+        texts.as_chunks().0.iter().map(|[field, value]| (field.clone(), value.clone())).collect()
     }
 
     /// Returns `true` for a nil reply.

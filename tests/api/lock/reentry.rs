@@ -31,7 +31,7 @@ async fn reentry_sends_no_command_and_a_scope_covers_only_its_hold() {
 
         // The scope does not cover another lock, another client or another task.
         let other = acquire_free(&one.lock("b").unwrap()).await;
-        assert!(other.token().resource() != token.resource());
+        assert_ne!(other.token().resource(), token.resource());
         assert_busy(&two.lock("a").unwrap()).await;
         let spawned = one.lock("a").unwrap();
         tokio::spawn(async move { drop(assert_busy(&spawned).await) }).await.unwrap();

@@ -60,7 +60,7 @@ async fn invalid_durations_and_labels_are_rejected_before_any_command() {
     let guard = acquire_free(&lock).await;
     until_quiet(&mut admin).await;
     let before = stats(&mut admin).await;
-    let too_long = Duration::from_secs(24 * 3_600) + ms(1);
+    let too_long = Duration::from_hours(24) + ms(1);
     for bad in [Duration::ZERO, ms(1), ms(199)] {
         assert_rejected(&lock.clone().stall_after(bad).unwrap_err(), "stall_after must be at least 200ms");
         assert_rejected(&lock.clone().renewed(bad).unwrap_err(), "at least 200ms");
@@ -86,7 +86,7 @@ async fn boundary_values_are_accepted() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
-    let day = Duration::from_secs(24 * 3_600);
+    let day = Duration::from_hours(24);
     for lock in [
         lock.clone().renewed(ms(200)).unwrap(),
         lock.clone().fixed(ms(200)).unwrap(),

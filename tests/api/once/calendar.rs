@@ -10,7 +10,7 @@ use leasehold_tests::{client, redis_only};
 
 use super::support::{already_done, close, cron, expect_open, fail, must_not_run, named, status, time};
 
-const DAY: Duration = Duration::from_secs(24 * 3600);
+const DAY: Duration = Duration::from_hours(24);
 
 /// A lock on a store or server whose clock a test can move forward.
 struct Calendar {

@@ -8,7 +8,7 @@ use leasehold_tests::client;
 
 use super::support::{already_done, close, must_not_run};
 
-const DAY: Duration = Duration::from_secs(24 * 3600);
+const DAY: Duration = Duration::from_hours(24);
 
 #[tokio::test]
 async fn periods_are_aligned_to_the_epoch_and_distinct_by_length() {

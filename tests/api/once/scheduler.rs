@@ -17,8 +17,8 @@ use super::support::{cron, named, status, time};
 use crate::support::{TIMEOUT, within};
 
 const MINUTE: Duration = Duration::from_secs(60);
-const HOUR: Duration = Duration::from_secs(3600);
-const DAY: Duration = Duration::from_secs(24 * 3600);
+const HOUR: Duration = Duration::from_hours(1);
+const DAY: Duration = Duration::from_hours(24);
 
 /// The attempts that all replicas have started, with their start times.
 #[derive(Clone, Default)]

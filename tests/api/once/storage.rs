@@ -25,7 +25,7 @@ async fn records_are_expiring_strings_beside_the_counter() {
     assert!(is_about(pttl(&mut admin, &side_key(&server, "a", "fence:slot=02%3A00")).await, 7 * DAY_MS));
     assert!(is_about(pttl(&mut admin, &last).await, 7 * DAY_MS));
 
-    let success = close(&lock, &Slot::every(Duration::from_secs(24 * 3600)).unwrap()).await;
+    let success = close(&lock, &Slot::every(Duration::from_hours(24)).unwrap()).await;
     let left = success.period().unwrap().end.duration_since(success.finished_at()).unwrap_or_default();
     let key = keys(&mut admin).await.into_iter().find(|key| key.contains(":fence:period=")).unwrap();
     assert!(is_about(pttl(&mut admin, &key).await, DAY_MS + i64::try_from(left.as_millis()).unwrap()));

@@ -2,7 +2,7 @@
 
 use quote::{ToTokens as _, format_ident, quote};
 use syn::visit_mut::{self, VisitMut};
-use syn::{Block, FnArg, ImplItem, Item, ItemFn, ItemImpl, Signature, Stmt, Type, parse_quote};
+use syn::{Block, FnArg, ImplItem, Item, ItemFn, ItemImpl, ReceiverKind, Signature, Stmt, Type, parse_quote};
 
 use crate::Result;
 
@@ -35,8 +35,12 @@ impl Spawner {
         let mut signature = target.clone();
         SpawnableArguments.visit_signature_mut(&mut signature);
         let types = signature.inputs.iter().map(|input| match input {
-            FnArg::Receiver(receiver) => &receiver.ty,
-            FnArg::Typed(argument) => &argument.ty,
+            FnArg::Receiver(receiver) => match &receiver.kind {
+                ReceiverKind::Reference(_, _, mutability) => quote!(&'static #mutability Self),
+                ReceiverKind::Typed(_, explicit) => quote!(#explicit),
+                _ => quote!(Self),
+            },
+            FnArg::Typed(argument) => argument.ty.to_token_stream(),
         });
         let arguments: Vec<_> = (0..types.len()).map(|index| format_ident!("argument_{index}")).collect();
         let caller = format_ident!("spawn_{name}");
@@ -59,7 +63,7 @@ impl VisitMut for Spawner {
                 let mut caller = self.caller(&function.sig, false)?;
                 let conditions = function.attrs.iter().filter(|attribute| attribute.path().is_ident("cfg"));
                 caller.attrs.extend(conditions.cloned());
-                Some(Stmt::Item(caller.into()))
+                Some(Stmt::Item(Item::Fn(caller)))
             }
             _ => None,
         });

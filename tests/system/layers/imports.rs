@@ -83,10 +83,10 @@ impl Visit<'_> for References {
         }
     }
 
-    /// Reads every branch of a `cfg_if!`.
+    /// Reads every branch of a `cfg_select!`.
     fn visit_macro(&mut self, call: &syn::Macro) {
         self.visit_path(&call.path);
-        if call.path.segments.last().is_some_and(|segment| segment.ident == "cfg_if") {
+        if call.path.segments.last().is_some_and(|segment| segment.ident == "cfg_select") {
             let branches = call.tokens.clone().into_iter().filter_map(|token| syn::parse2(token.into()).ok());
             branches.for_each(|branch| self.visit_block(&branch));
         }

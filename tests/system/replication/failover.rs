@@ -18,7 +18,7 @@ const PARTITION: Duration = Duration::from_secs(7);
 async fn acquire_until(client: &Client, end: impl Future<Output = ()>) -> Vec<Guard> {
     let mut guards = Vec::new();
     let acquisitions = async {
-        for number in 0_u32.. {
+        for number in 0..=u32::MAX {
             let lock = client.lock(&name(&number.to_string())).unwrap();
             guards.extend(lock.no_wait().acquire().await);
             sleep(ms(50)).await;

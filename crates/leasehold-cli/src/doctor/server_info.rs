@@ -237,10 +237,10 @@ impl SentinelInfo {
         };
         let replies = join_all(hosts.iter().map(ask)).await;
         let highest = |name: &str| {
-            let pairs = replies.iter().flatten().flat_map(|fields| fields.chunks_exact(2));
+            let pairs = replies.iter().flatten().flat_map(|fields| fields.as_chunks().0);
             pairs
-                .filter(|pair| pair[0].as_str().as_deref() == Some(name))
-                .filter_map(|pair| pair[1].as_u64())
+                .filter(|[field, _]| field.as_str().as_deref() == Some(name))
+                .filter_map(|[_, value]| value.as_u64())
                 .max()
         };
         Some(Self {

@@ -2,11 +2,12 @@
 //!
 //! `.ci/platforms` tests `portable` on Linux, by building with `--cfg leasehold_portable`.
 
-cfg_if::cfg_if! {
-    if #[cfg(all(target_os = "linux", not(leasehold_portable)))] {
+cfg_select! {
+    all(target_os = "linux", not(leasehold_portable)) => {
         mod linux;
         pub(crate) use linux::*;
-    } else {
+    }
+    _ => {
         mod portable;
         pub(crate) use portable::*;
     }

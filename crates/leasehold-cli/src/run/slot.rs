@@ -19,7 +19,7 @@ use crate::slot_name;
 use crate::text::{clean, command_for, format_duration, shell_word};
 
 /// A start this long after its occurrence was meant for another one. A clock change accounts for only one hour.
-const LATE_START: Duration = Duration::from_secs(2 * 3600);
+const LATE_START: Duration = Duration::from_hours(2);
 
 /// Returns the slot of `run`, if it has one.
 pub(super) fn from_options(run: &Run) -> Result<Option<Slot>, Failure> {

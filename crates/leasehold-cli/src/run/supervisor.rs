@@ -345,7 +345,7 @@ impl Supervisor<'_> {
     async fn forward_stop(&mut self, reason: String) {
         warn!(target: SCHEDULE, lock = self.plan.name, "{}; sending it {}", describe_stop(&reason), self.plan.signal);
         // As for a signal, the result of a main process that has already exited stands.
-        self.summary.stop_reason = Some(reason).filter(|_| !self.lingering);
+        self.summary.stop_reason = (!self.lingering).then_some(reason);
         self.watchdog.send(&Request::Stop).await;
     }
 

@@ -18,7 +18,7 @@ async fn jobs(server: &Server, arguments: &[&str]) -> Output {
 
 async fn succeed(server: &Server, names: &[&str]) {
     let client = client(server).await;
-    let slot = Slot::named("x", std::time::Duration::from_secs(7 * 86_400)).unwrap();
+    let slot = Slot::named("x", std::time::Duration::from_hours(7 * 24)).unwrap();
     for name in names {
         let _ = client.lock(name).unwrap().once(&slot, async |_| Ok::<_, ()>(())).await.unwrap();
     }
@@ -73,7 +73,7 @@ async fn a_nested_success_does_not_hide_the_failures_and_crashes_of_its_job() {
         let crash = CancellationToken::new();
         let work = async |held: leasehold::Held| {
             let customer =
-                Slot::named(&format!("customer {day}"), std::time::Duration::from_secs(7 * 86_400)).unwrap();
+                Slot::named(&format!("customer {day}"), std::time::Duration::from_hours(7 * 24)).unwrap();
             let nested = Box::pin(lock.once(&customer, async |_| Ok::<_, leasehold::Error>(())));
             assert_eq!(held.scope(nested).await.unwrap().into_result().unwrap(), Some(()));
             if crashes {

@@ -23,7 +23,7 @@ async fn a_time_in_slot_selects_its_occurrence_or_is_told_why_not() {
     let lock = client(&calendar.server).await.lock("report").unwrap();
     let literal = "2027-05-16T02:00+02:00";
     let _ = lock
-        .once(&Slot::named(literal, std::time::Duration::from_secs(7 * 86_400)).unwrap(), async |_| {
+        .once(&Slot::named(literal, std::time::Duration::from_hours(7 * 24)).unwrap(), async |_| {
             Ok::<_, ()>(())
         })
         .await

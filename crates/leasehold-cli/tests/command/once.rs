@@ -182,7 +182,7 @@ async fn records_are_not_listed_and_a_foreign_one_is_reported() {
     for name in ["lock{a}", "lock{}"] {
         assert_eq!(execute(&mut once(&server, name, &[], "true")).await.code, Some(0));
         let lock = client.lock(name).unwrap();
-        let slot = Slot::named("a:\u{1b}[2J", std::time::Duration::from_secs(7 * 86_400)).unwrap();
+        let slot = Slot::named("a:\u{1b}[2J", std::time::Duration::from_hours(7 * 24)).unwrap();
         let _ = lock.once(&slot, async |_| Ok::<_, ()>(())).await.unwrap();
         let shown = execute(&mut leasehold(&server, &["show", name])).await;
         assert!(shown.out.contains(r"slot        a:\u{1b}[2J"), "{shown:?}");

@@ -22,7 +22,7 @@ pub(super) fn check_programs() -> Result<(), Error> {
     let is_missing = |program: &&str| !std::env::split_paths(&path).any(|dir| dir.join(program).is_file());
     match ["java", "javac", "mvn"].into_iter().find(is_missing) {
         Some(program) => {
-            Err(Error::new(format!("{program} is not installed; install JDK 17 or later and Maven")))
+            Err(Error::new(format!("{program} is not installed; install JDK 25 or later and Maven")))
         }
         None => Ok(()),
     }
@@ -61,7 +61,7 @@ pub(super) fn class_path(version: &str) -> io::Result<OsString> {
         let mut javac = Command::new("javac");
         javac.args(JVM_OPTIONS.map(|option| format!("-J{option}")));
         javac
-            .args(["--release", "17", "-proc:none", "-Xlint:all", "-Werror", "Peer.java", "-d"])
+            .args(["--release", "25", "-proc:none", "-Xlint:all", "-Werror", "Peer.java", "-d"])
             .arg(classes);
         run(javac.arg("-cp").arg(&class_path).current_dir(&dir))?;
     }

@@ -21,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 pub enum Jar {
     /// Redisson 3.45.1.
     V3,
-    /// Redisson 4.7.0.
+    /// Redisson 4.9.0.
     V4,
 }
 
@@ -31,7 +31,7 @@ impl Jar {
     pub const fn version(self) -> &'static str {
         match self {
             Self::V3 => "3.45.1",
-            Self::V4 => "4.7.0",
+            Self::V4 => "4.9.0",
         }
     }
 }

@@ -9,7 +9,7 @@ use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_enco
 use crate::base::ServerTime;
 
 /// How long the record of a job outlasts the time at which the job becomes overdue.
-pub(crate) const KEEP_JOB: Duration = Duration::from_secs(30 * 24 * 3600);
+pub(crate) const KEEP_JOB: Duration = Duration::from_hours(30 * 24);
 
 /// How late a start may be before the job is overdue.
 pub(super) const OVERDUE_AFTER: Duration = Duration::from_secs(60);

@@ -11,7 +11,7 @@ use crate::calendar::Schedule;
 use crate::types::error::Error;
 use crate::types::limits;
 
-const DAY: Duration = Duration::from_secs(24 * 3600);
+const DAY: Duration = Duration::from_hours(24);
 
 /// Even if every byte is encoded, a record stays below the 1 KiB that the scripts read.
 const MAX_NAME_BYTES: usize = 256;
@@ -26,8 +26,8 @@ const RETRY_DELAYS: RangeInclusive<Duration> = Duration::ZERO..=DAY.saturating_m
 /// use std::time::Duration;
 /// use leasehold::Slot;
 ///
-/// let quarter_hour = Slot::every(Duration::from_secs(15 * 60))?;
-/// let invoices = Slot::named("2031-05", Duration::from_secs(90 * 24 * 3600))?;
+/// let quarter_hour = Slot::every(Duration::from_mins(15))?;
+/// let invoices = Slot::named("2031-05", Duration::from_hours(90 * 24))?;
 /// # Ok::<(), leasehold::Error>(())
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -29,7 +29,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The poll interval for the in-memory store, whose clock is the client's. With a poll every minute, a test that
 /// advances paused time by a year would take half a minute.
-const SHARED_CLOCK_POLL_INTERVAL: Duration = Duration::from_secs(12 * 3600);
+const SHARED_CLOCK_POLL_INTERVAL: Duration = Duration::from_hours(12);
 
 const MICROSECOND: Duration = Duration::from_micros(1);
 
@@ -73,7 +73,7 @@ impl Planner {
         // time, an attempt of `Lock::once` with another schedule does not replace it. Two intervals allow for a late
         // poll.
         slot.rules.loop_time = Some(poll_interval * 2);
-        let max_lateness = Duration::from_secs(3600);
+        let max_lateness = Duration::from_hours(1);
         Self {
             lock,
             max_lateness,

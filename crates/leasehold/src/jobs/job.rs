@@ -18,7 +18,7 @@ use crate::primitives::Lock;
 use crate::types::{Error, limits};
 
 /// The longest pause, and how long the record of a job that is paused without a limit is kept.
-const MAX_PAUSE: Duration = Duration::from_secs(3660 * 24 * 3600);
+const MAX_PAUSE: Duration = Duration::from_hours(3660 * 24);
 /// The longest reason for a pause, which is stored in the job's record.
 const MAX_REASON_BYTES: usize = 256;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 pub(crate) const MIN_LEASE: Duration = Duration::from_millis(200);
 
 /// The longest lease.
-pub(crate) const MAX_LEASE: Duration = Duration::from_secs(24 * 3600);
+pub(crate) const MAX_LEASE: Duration = Duration::from_hours(24);
 
 /// Whether a lease is renewed while its guard exists, or ends after a fixed time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

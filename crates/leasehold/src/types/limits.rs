@@ -26,7 +26,7 @@ const MAX_STOP_REASON_BYTES: usize = 256;
 pub(crate) const MAX_NUMBERS: u32 = 4096;
 
 /// A latch with a longer life gets no expiry, because the server refuses one that overflows its clock.
-pub(crate) const MAX_LATCH_LIFE: Duration = Duration::from_secs(100 * 366 * 24 * 3600);
+pub(crate) const MAX_LATCH_LIFE: Duration = Duration::from_hours(100 * 366 * 24);
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -37,8 +37,7 @@ pub(crate) const LATCH_LIFETIMES: RangeInclusive<Duration> = Duration::from_mill
 pub(crate) const TIMEOUTS: RangeInclusive<Duration> = Duration::from_millis(10)..=MINUTE;
 pub(crate) const RETRY_DELAYS: RangeInclusive<Duration> = Duration::ZERO..=MINUTE;
 pub(crate) const MARGINS: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_secs(10);
-pub(crate) const COUNTER_LIFETIMES: RangeInclusive<Duration> =
-    MINUTE..=Duration::from_secs(10 * 366 * 24 * 3600);
+pub(crate) const COUNTER_LIFETIMES: RangeInclusive<Duration> = MINUTE..=Duration::from_hours(10 * 366 * 24);
 
 pub(crate) fn check(option: &str, value: Duration, range: RangeInclusive<Duration>) -> Result<(), String> {
     if value < *range.start() {

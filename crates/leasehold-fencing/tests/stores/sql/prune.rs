@@ -10,7 +10,7 @@ use sqlx::{AssertSqlSafe, Executor, FromRow, Pool, Row as _, raw_sql};
 
 use crate::support::released_routines::{RELEASES, ReleasedRoutines as _};
 
-const DAY: Duration = Duration::from_secs(86_400);
+const DAY: Duration = Duration::from_hours(24);
 
 /// Returns the sequence of a token issued `days` ago.
 #[expect(clippy::disallowed_methods, reason = "sequences are wall-clock times")]

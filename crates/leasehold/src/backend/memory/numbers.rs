@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::base::Moment;
 
 /// How long the order of the numbers is kept after the last hold, as on a server.
-const RETENTION: Duration = Duration::from_secs(24 * 3600);
+const RETENTION: Duration = Duration::from_hours(24);
 
 #[derive(Default)]
 pub(super) struct Numbers {

@@ -11,9 +11,9 @@ use crate::lease::LeaseKind;
 /// The values of the label `over`, in ascending order.
 const AGES: [(&str, Duration); 4] = [
     ("1m", Duration::from_secs(60)),
-    ("10m", Duration::from_secs(10 * 60)),
-    ("1h", Duration::from_secs(3_600)),
-    ("1d", Duration::from_secs(24 * 3_600)),
+    ("10m", Duration::from_mins(10)),
+    ("1h", Duration::from_hours(1)),
+    ("1d", Duration::from_hours(24)),
 ];
 
 /// For which of the [`AGES`] the gauge counts one hold.

@@ -32,7 +32,7 @@ async fn count_runs(expression: &str, hosts: &[Host], polls: bool, seed: u64) ->
     for (rules, up) in hosts {
         let schedule = Schedule::in_vancouver(expression, rules);
         let times = successors(schedule.next_after(hour(up.start)), |&time| {
-            if polls { Some(time + Duration::from_secs(20 * 60)) } else { schedule.next_after(time) }
+            if polls { Some(time + Duration::from_mins(20)) } else { schedule.next_after(time) }
         });
         let times = times.take_while(|time| *time <= hour(up.end));
         starts.extend(times.map(|time| (time, random.u8(..), Slot::cron(schedule.clone()))));
@@ -143,7 +143,7 @@ impl Job {
 async fn a_pause_keeps_the_recorded_offset() {
     let job = Job::new("*/20 9,10 * * *");
     assert!(job.runs(&job.earlier, 17, 0).await);
-    job.lock.pause_job("", Some(Duration::from_secs(30 * 60))).await.unwrap();
+    job.lock.pause_job("", Some(Duration::from_mins(30))).await.unwrap();
     assert!(job.runs(&job.later, 17, 40).await);
     assert!(!job.runs(&job.later, 18, 0).await);
     assert_eq!(job.status().await.lost_runs(), 0);

@@ -440,7 +440,7 @@ impl Worker {
         let name = format!("slot{}", (self.shared.world.now().as_secs() / 4).saturating_sub(lag));
         let fails = self.rng.u8(..3) == 0;
         let shared = &self.shared;
-        let slot = Slot::named(&name, Duration::from_secs(7 * 86_400)).unwrap().attempts(3).unwrap();
+        let slot = Slot::named(&name, Duration::from_hours(7 * 24)).unwrap().attempts(3).unwrap();
         let lock = client.lock(JOBS[0]).unwrap();
         let mut operation = self.begin(JOBS[0], Share::LOCK);
         let work = |held: Held| async move {

@@ -9,7 +9,7 @@ use crate::simulation::world::{BoxedTest, Deployment, Layout, Process, World};
 use crate::{AnyClient, Client, ClientBuilder, Error, ErrorKind, QuorumClient};
 
 /// More simulated time than any scenario takes.
-const TIME_LIMIT: Duration = Duration::from_secs(12 * 3_600);
+const TIME_LIMIT: Duration = Duration::from_hours(12);
 
 /// Returns the value, or `None` for an error that a lost or late message can cause. Panics at any other error.
 #[track_caller]

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 const MAX_POLLS_PER_INSTANT: u32 = 500_000;
 
 /// A test that is still running after this long hangs.
-const TIME_LIMIT: Duration = Duration::from_secs(24 * 3_600);
+const TIME_LIMIT: Duration = Duration::from_hours(24);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ProcessId(usize);

@@ -39,7 +39,7 @@ const LOW_CREDITS: usize = CREDITS / 2;
 const COMMAND_OVERHEAD: usize = 1_024;
 
 /// The `PING` waits for as long as its connection is open.
-const PING_GRACE: Duration = Duration::from_secs(24 * 3_600);
+const PING_GRACE: Duration = Duration::from_hours(24);
 
 /// A timeout that fires later than this shows that the caller's runtime could not run in time.
 const MAX_TIMER_DELAY: Duration = Duration::from_millis(100);

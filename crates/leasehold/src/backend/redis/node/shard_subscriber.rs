@@ -87,8 +87,8 @@ pub(super) async fn verify<T>(state: &NodeState, handler: &PushHandler) -> T {
             let channels = tags.iter().map(|tag| state.encoder.shard_channel(tag).into());
             let arguments = std::iter::once("SHARDNUMSUB".into()).chain(channels).collect();
             let counts = state.command("PUBSUB", arguments).await.ok().and_then(array).unwrap_or_default();
-            for (tag, pair) in tags.iter().zip(counts.chunks_exact(2)) {
-                if pair[1].as_u64() == Some(0) {
+            for (tag, [_, count]) in tags.iter().zip(counts.as_chunks().0) {
+                if count.as_u64() == Some(0) {
                     state.channels.note_lost(tag, checked);
                     lost.insert(tag.clone());
                 }

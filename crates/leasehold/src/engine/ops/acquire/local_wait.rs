@@ -82,6 +82,7 @@ struct Place<'a> {
 
 impl<'a> Place<'a> {
     /// Adds a call to the crowd, unless that has ended. Fails if `max_waiters` refuses the call.
+    #[expect(clippy::result_large_err, reason = "a refusal is frequent in a crowd, so it must not allocate")]
     async fn take(
         context: &'a Context,
         crowd: &'a Crowd,

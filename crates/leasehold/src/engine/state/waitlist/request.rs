@@ -116,7 +116,7 @@ pub(crate) fn foreign_data_error(contention: &Busy) -> Option<&'static str> {
 
 /// A release that may not use `PERSIST` gives the foreign fields that it keeps an expiry of 100 years instead.
 fn never_expires(remaining: Remaining) -> bool {
-    const FIFTY_YEARS: Duration = Duration::from_secs(50 * 365 * 86_400);
+    const FIFTY_YEARS: Duration = Duration::from_hours(50 * 365 * 24);
     remaining == Remaining::NoExpiry || matches!(remaining, Remaining::For(left) if left > FIFTY_YEARS)
 }
 

@@ -63,7 +63,7 @@ fn a_call_that_was_never_sent_reports_overload_and_costs_nothing() {
         let lock = client.lock("a").unwrap().max_wait(ms(10));
         let semaphore = client.semaphore("b", 2).unwrap().max_wait(Duration::ZERO);
         let all = client.all(["c", "d"]).unwrap().max_wait(ms(10));
-        let slot = Slot::named("slot", std::time::Duration::from_secs(7 * 86_400)).unwrap();
+        let slot = Slot::named("slot", std::time::Duration::from_hours(7 * 24)).unwrap();
         let (single, free, permit, multi, once) = tokio::join!(
             biased;
             lock.acquire(),

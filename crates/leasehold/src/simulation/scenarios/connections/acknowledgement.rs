@@ -152,7 +152,7 @@ fn an_adoption_outlasts_a_stalled_replica() {
 fn an_attempt_and_its_success_count_only_when_the_replicas_have_them() {
     Fixture::run(Sentinel, async |f| {
         let lock = connect(&f, MOMENT).await.1;
-        let slot = Slot::named("x", std::time::Duration::from_secs(7 * 86_400)).unwrap();
+        let slot = Slot::named("x", std::time::Duration::from_hours(7 * 24)).unwrap();
         let SlotState::Open(open) = lock.check_slot(&slot).await.unwrap() else { panic!("closed") };
         let guard = hold(&lock).await;
         let start = needs_the_replica(&f, open.start(&guard)).await;

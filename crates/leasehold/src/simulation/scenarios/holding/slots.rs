@@ -41,7 +41,7 @@ fn a_caller_that_waits_past_its_period_still_finds_the_record() {
 #[test]
 fn a_holder_that_is_cut_off_keeps_its_output_and_leaves_the_slot_open() {
     Rig::run(async |rig| {
-        let slot = Slot::named("x", std::time::Duration::from_secs(7 * 86_400)).unwrap();
+        let slot = Slot::named("x", std::time::Duration::from_hours(7 * 24)).unwrap();
         let ran = run(&rig.lock, &slot, async { cut_link(&rig) }).await;
         assert_eq!(ran.record.unwrap_err().kind(), ErrorKind::Lost);
         run(&rig.other().await.1.lock("a").unwrap(), &slot, async {}).await.record.unwrap();
@@ -51,7 +51,7 @@ fn a_holder_that_is_cut_off_keeps_its_output_and_leaves_the_slot_open() {
 #[test]
 fn once_outlasts_an_outage_that_fails_it_with_no_wait() {
     Rig::run(async |rig| {
-        let slot = Slot::named("x", std::time::Duration::from_secs(7 * 86_400)).unwrap();
+        let slot = Slot::named("x", std::time::Duration::from_hours(7 * 24)).unwrap();
         cut_link(&rig);
         assert!(rig.lock.no_wait().once(&slot, async |_| Ok::<_, ()>(())).await.unwrap_err().is_temporary());
         let outage = async {

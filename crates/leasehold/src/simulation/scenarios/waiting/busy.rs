@@ -167,7 +167,7 @@ fn every_limit_has_the_same_bound_on_a_frozen_server() {
             fails_after(
                 limit,
                 lock.once(
-                    &crate::Slot::named("slot", std::time::Duration::from_secs(7 * 86_400)).unwrap(),
+                    &crate::Slot::named("slot", std::time::Duration::from_hours(7 * 24)).unwrap(),
                     async |_| Ok::<_, Error>(()),
                 ),
             )

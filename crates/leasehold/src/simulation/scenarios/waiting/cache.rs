@@ -42,7 +42,7 @@ impl Cache {
         };
         if !self.has_value.load(Relaxed) {
             sleep(compute_time).await;
-            let has_failed = self.failures.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok();
+            let has_failed = self.failures.try_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok();
             self.has_value.store(!has_failed, Relaxed);
         }
         release(guard).await;

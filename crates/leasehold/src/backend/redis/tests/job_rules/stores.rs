@@ -20,7 +20,7 @@ const CONNECTION: ClientId = 1;
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Longer than any program.
-const LEASE: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
+const LEASE: Duration = Duration::from_hours(20 * 365 * 24);
 
 pub(super) struct Stores {
     keys: Keys,

@@ -14,8 +14,8 @@ use crate::base::key::Kind;
 use crate::types::{Busy, ClientHolder, Holder, Seen};
 
 /// Long enough that a hold expires only through a step.
-const LONG: Duration = Duration::from_secs(3600);
-const CLAIM_LONG: Duration = Duration::from_secs(1800);
+const LONG: Duration = Duration::from_hours(1);
+const CLAIM_LONG: Duration = Duration::from_mins(30);
 const CALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Replies list individual holds only up to this many.
