@@ -23,6 +23,10 @@ jobs:
           # The upgrade tests build the last release from the history.
           fetch-depth: 0
       - run: rustup toolchain install stable --profile minimal && rustup default stable
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - run: sudo apt-get update && sudo apt-get install --yes postgresql
       # The command from the README. The tests download a server. Naming the shell turns on `pipefail`.
       - run: cargo test --workspace 2>&1 | tee "$RUNNER_TEMP/tests.log"
