@@ -61,7 +61,7 @@ final class Peer {
                 CLIENTS.remove(id).shutdown(0, 1, TimeUnit.SECONDS);
                 return "";
             case "owner":
-                return client.getId() + ":" + Thread.currentThread().getId();
+                return client.getId() + ":" + Thread.currentThread().threadId();
             case "evalsha":
                 int end = 2 + Integer.parseInt(arguments.get(1));
                 List<Object> keys = List.copyOf(arguments.subList(2, end));
