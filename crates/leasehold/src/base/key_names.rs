@@ -3,8 +3,13 @@
 use leasehold_fencing::layout::{self, Layout, Suffix};
 
 /// The beginnings of Redisson's side keys.
-const REDISSON_PREFIXES: [&str; 4] =
-    ["redisson_lock_token:", "redisson_lock_queue:", "redisson_lock_timeout:", "redisson_unlock_latch:"];
+const REDISSON_PREFIXES: [&str; 5] = [
+    "redisson_lock_alive:",
+    "redisson_lock_token:",
+    "redisson_lock_queue:",
+    "redisson_lock_timeout:",
+    "redisson_unlock_latch:",
+];
 
 /// A glob pattern that matches at least the names that [`is_lock_name`] accepts.
 pub(crate) const LOCK_NAME_PATTERN: &str = "*[lL][oO][cC][kK]*";
