@@ -3,7 +3,6 @@
 //! Each test in `cases` is written once, for the crates `first` and `second`, and compiled for both directions.
 
 #![expect(clippy::duplicate_mod, reason = "each direction has its own instance of the tests")]
-#![expect(clippy::unwrap_used, reason = "the helpers of a test may panic, as the test may")]
 
 #[path = "."]
 mod released_first {

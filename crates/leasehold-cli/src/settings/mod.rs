@@ -27,7 +27,7 @@ use crate::args;
 use crate::exit::{self, Failure};
 
 /// The library's limits for the timeouts of a client.
-const TIMEOUTS: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_secs(60);
+const TIMEOUTS: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_mins(1);
 
 /// Which replicas must acknowledge a hold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -329,7 +329,7 @@ impl From<LostReason> for Error {
 }
 
 /// Lets work that returns an [`io::Result`] use [`Done::into_result`](crate::Done::into_result).
-/// [`io::Error::downcast`] returns the original.
+/// `io::Error::downcast` returns the original.
 impl From<Error> for io::Error {
     fn from(error: Error) -> Self {
         let kind = match error.kind() {
