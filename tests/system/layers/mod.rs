@@ -8,7 +8,7 @@ use std::path::Path;
 use imports::Graph;
 
 /// The layers of the core crate, from top to bottom. docs/internals/architecture.md describes them.
-const LAYERS: [&str; 29] = [
+const LAYERS: [&str; 30] = [
     "blocking",
     "memory",
     "client",
@@ -16,6 +16,7 @@ const LAYERS: [&str; 29] = [
     "primitives",
     "guard",
     "engine",
+    "engine::closing",
     "engine::driver",
     "engine::tasks",
     "engine::ops",

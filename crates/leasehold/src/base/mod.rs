@@ -1,5 +1,6 @@
 //! Small building blocks that depend on nothing else in the crate.
 
+pub(crate) mod alert;
 pub(crate) mod background;
 pub(crate) mod backoff;
 pub(crate) mod backstop;

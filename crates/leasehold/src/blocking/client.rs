@@ -99,9 +99,8 @@ impl Client {
         wait fn primaries() -> Vec<ConnectionInfo>;
     }
 
-    /// Ends all waits and holds and disconnects, taking at most `within`. It waits for work that other threads run
-    /// under a lock, so do not call it from such work. See
-    /// [`Client::close_within`](crate::Client::close_within).
+    /// Stops the work of all threads, releases their locks and disconnects, taking at most `within`. It waits for that work,
+    /// so do not call it from work under a lock. See [`Client::close_within`](crate::Client::close_within).
     pub fn close_within(&self, within: Duration) {
         block_on(self.0.close_within(within));
     }

@@ -1,5 +1,6 @@
 //! Blocking leader election.
 
+use std::fmt::Display;
 use std::ops::Deref;
 use std::time::Duration;
 
@@ -8,41 +9,40 @@ use super::guard::{Guard, Held};
 use super::primitives::hold_options;
 use super::watch::Watch;
 use crate::base::panic;
+use crate::engine::WorkKind;
 use crate::guard::leadership::Published;
 use crate::primitives::candidacy::Candidacy;
-use crate::{Done, Error, Leader, Outcome};
+use crate::{Error, Leader, Outcome};
 
 /// A blocking election of one leader among candidates. Cheap to clone. See [`Election`](crate::Election).
 #[derive(Debug, Clone)]
 pub struct Election(pub(super) crate::Election);
 
 impl Election {
-    /// Runs `work` whenever this candidate leads, until `work` returns while it still leads. It then resigns.
+    /// Runs `work` whenever this candidate leads, until the client closes or `work` returns `Ok(())` while it still leads.
     ///
     /// `work` cannot be interrupted, so it should return once [`Held::is_held`] is `false` or
-    /// [`Held::is_stop_requested`] is `true`. Its output is then dropped, and the candidate campaigns again after a
-    /// backoff, as it does after a panic.
+    /// [`Held::is_stop_requested`] is `true`. The candidate then campaigns again, as it does after an error or a panic.
     ///
     /// # Errors
     ///
     /// See [`Election::run`](crate::Election::run).
-    pub fn run<T>(&self, value: &str, mut work: impl FnMut(Held) -> T) -> Result<Done<T>, Error> {
-        let mut candidacy = Candidacy::new(&self.0.lock);
-        loop {
-            let leadership = Leadership::from(block_on(crate::Election::next_term(&mut candidacy, value))?);
-            let output = panic::contain("leader", || leadership.guard.run_work(|| work(leadership.held())));
-            if let Some(Ok(output)) = output
-                && leadership.is_held()
-                && leadership.as_async().record.stop().observed_reason().is_none()
-            {
-                return Ok(Done {
-                    output,
-                    stopped: None,
-                    release: leadership.resign(),
-                    lock: self.name().to_owned(),
-                });
+    pub fn run<E: Display>(
+        &self,
+        value: &str,
+        mut work: impl FnMut(Held) -> Result<(), E>,
+    ) -> Result<(), Error> {
+        let mut candidacy = Candidacy::new(&self.0.lock)?;
+        while let Some(leadership) = block_on(crate::Election::next_term(&mut candidacy, value))? {
+            let call = leadership.guard.begin_call(WorkKind::Leader);
+            // Dropping the guard resigns, and waits for the release.
+            let guard = Guard::from(leadership.guard);
+            let output = panic::contain("leader", || guard.run_work(&call, || work(guard.held())));
+            if let Some(Ok(result)) = output {
+                candidacy.note_result(guard.as_async(), &call, result);
             }
         }
+        Ok(())
     }
 
     forward! { Election:

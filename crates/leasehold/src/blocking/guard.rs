@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::call::block_on;
-use crate::engine::{Delayed, Driver, IfAbandoned, SHUTDOWN_WAIT};
+use crate::engine::{Delayed, Driver, IfAbandoned, RunningCall, SHUTDOWN_WAIT, WorkKind};
 use crate::guard::fencing::impl_holding;
 use crate::guard::scope::Scope;
 use crate::guard::work::Executing;
@@ -38,37 +38,39 @@ macro_rules! guard {
                     tracing::warn!("the work runs beside concurrent calls in its scope: {error}");
                 }
                 self.1 = $held(self.0.held());
-                let output = self.execute(self.0.begin_work(IfAbandoned::Release), || work(self.held()));
-                self.into_done(output)
+                let call = self.0.begin_call(WorkKind::Blocking);
+                let output = self.execute(&call, self.0.begin_work(IfAbandoned::Release), || work(self.held()));
+                self.into_done(&call, output)
             }
 
             /// Like [`run`](Self::run), but fails instead of starting `work` without the lock.
             pub(super) fn run_if_held<T>(mut self, work: impl FnOnce($held) -> T) -> Result<crate::Done<T>, Error> {
                 block_on(self.0.take_turn())?;
                 self.1 = $held(self.0.held());
-                let output = self.run_work(|| work(self.held()))?;
-                Ok(self.into_done(output))
+                let call = self.0.begin_call(WorkKind::Blocking);
+                let output = self.run_work(&call, || work(self.held()))?;
+                Ok(self.into_done(&call, output))
             }
 
             /// Calls `work`, unless the hold is already lost. The guard must have its turn.
-            pub(super) fn run_work<T>(&self, work: impl FnOnce() -> T) -> Result<T, Error> {
+            pub(super) fn run_work<T>(&self, call: &RunningCall, work: impl FnOnce() -> T) -> Result<T, Error> {
                 let executing = self.0.begin_work(IfAbandoned::Release);
                 // Another thread may have closed the client, and released the lock, since it was acquired.
                 if let HoldState::Lost(reason) = self.state() {
                     return Err(Error::lost(reason).with_lock(self.0.$name()));
                 }
-                Ok(self.execute(executing, work))
+                Ok(self.execute(call, executing, work))
             }
 
-            fn execute<T>(&self, executing: Executing, work: impl FnOnce() -> T) -> T {
+            fn execute<T>(&self, call: &RunningCall, executing: Executing, work: impl FnOnce() -> T) -> T {
                 let work = || self.0.semaphores_of_work().sync_scope(|| self.0.span().in_scope(work));
-                let output = self.0.scope_of_work().enter(work);
+                let output = self.0.scope_of_work(call).enter(work);
                 executing.finish();
                 output
             }
 
-            fn into_done<T>(self, output: T) -> crate::Done<T> {
-                let stopped = self.0.stop_message();
+            fn into_done<T>(self, call: &RunningCall, output: T) -> crate::Done<T> {
+                let stopped = call.stop_error();
                 let lock = self.0.$name().to_owned();
                 crate::Done { output, stopped, lock, release: self.release() }
             }
@@ -141,11 +143,11 @@ impl Held {
         get fn cancellation_token() -> CancellationToken;
         /// Returns the number if this is a numbered permit.
         get fn permit_number() -> Option<u32>;
-        /// Returns `true` if another client has asked this holder to stop. Sends nothing.
+        /// Returns `true` if there is a request to stop. Sends nothing.
         get fn is_stop_requested() -> bool;
-        /// Returns the reason if another client has asked this holder to stop.
+        /// Returns the reason if there is a request to stop.
         get fn stop_reason() -> Option<&str>;
-        /// Returns a token that is cancelled when another client asks this holder to stop.
+        /// Returns a token that is cancelled at a request to stop.
         get fn stop_token() -> CancellationToken;
         /// Checks with the server that the lock is still held, and returns the remaining time.
         wait fn confirm() -> Duration;
@@ -170,7 +172,7 @@ impl Held {
         block_on(self.0.ended())
     }
 
-    /// Blocks until another client asks this holder to stop, and returns the reason. Returns `None` if the hold ends
+    /// Blocks until there is a request to stop, and returns its reason. Returns `None` if the hold ends
     /// first, so that a watching thread can end. See [`Held::stop_requested`](crate::Held::stop_requested).
     #[must_use]
     pub fn stop_requested(&self) -> Option<String> {

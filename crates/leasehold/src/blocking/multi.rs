@@ -8,7 +8,7 @@ use super::call::block_on;
 use super::guard::{AwaitRelease, Held, guard, lost_reason, stop_or_end};
 use super::primitives::{Lock, hold_options};
 
-use crate::engine::IfAbandoned;
+use crate::engine::{IfAbandoned, RunningCall, WorkKind};
 use crate::guard::scope::Scope;
 use crate::guard::work::Executing;
 use crate::{Done, Error, HoldEnd, HoldState, LostReason, Token, Tokens};

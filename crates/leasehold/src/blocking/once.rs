@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::call::block_on;
 use super::guard::{Guard, Held};
 use super::primitives::Lock;
-use crate::jobs::once::{Entry, describe_failure, record_completion};
+use crate::engine::{RunningCall, WorkKind};
+use crate::jobs::once::{Entry, record_completion, record_error};
 use crate::{Error, FailedAttempt, JobStatus, Once, Ran, Slot, SlotAttempt, SlotRun, Start, Success};
 
 impl Lock {
@@ -22,8 +23,8 @@ impl Lock {
         slot: &Slot,
         work: impl FnOnce(Held) -> Result<T, E>,
     ) -> Result<Once<T, E>, Error> {
-        match block_on(self.0.enter_slot(slot))? {
-            Entry::Started(run) => execute(run, work),
+        match block_on(self.0.enter_slot(slot, WorkKind::Blocking))? {
+            Entry::Started(run, call) => execute(run, &call, work),
             Entry::Closed(success) => Ok(Once::AlreadyDone(success)),
         }
     }
@@ -53,6 +54,7 @@ impl Lock {
 /// Runs `work`, records its result and releases the lock.
 pub(super) fn execute<T, E>(
     mut run: SlotRun,
+    call: &RunningCall,
     work: impl FnOnce(Held) -> Result<T, E>,
 ) -> Result<Once<T, E>, Error> {
     block_on(run.guard.take_turn())?;
@@ -60,14 +62,14 @@ pub(super) fn execute<T, E>(
     let SlotRun { guard, slot, attempt } = run;
     // If `work` panics, a blocking guard waits for its release.
     let guard = Guard::from(guard);
-    let output = guard.run_work(|| work(held.clone().into()))?;
+    let output = guard.run_work(call, || work(held.clone().into()))?;
     match output {
         Ok(output) => {
-            let record = block_on(record_completion(&slot, &attempt, &held));
+            let record = block_on(record_completion(&slot, &attempt, &held, call));
             Ok(Once::Ran(Ran { output, record, release: guard.release(), lock: held.lock().to_owned() }))
         }
         Err(error) => {
-            block_on(slot.record_failure_or_warn(&attempt, &describe_failure::<E>(&held)));
+            block_on(record_error::<E>(&slot, &attempt, &held));
             Ok(Once::Failed(error))
         }
     }

@@ -8,7 +8,7 @@ use super::call::block_on;
 use super::guard::Held;
 use super::once::execute;
 use super::primitives::Lock;
-use crate::jobs::scheduler::describe;
+use crate::jobs::scheduled_run::conclude;
 use crate::{CancellationToken, Error, Slot, SlotAttempt};
 
 impl Lock {
@@ -22,15 +22,14 @@ impl Lock {
 ///
 /// ```no_run
 /// use leasehold::blocking::Client;
-/// use leasehold::{CancellationToken, Schedule, Slot};
+/// use leasehold::{Schedule, Slot};
 ///
 /// # fn write_report(_: &str, _: leasehold::Token) -> std::io::Result<()> { Ok(()) }
 /// # fn main() -> Result<(), leasehold::Error> {
 /// let nightly = Slot::cron(Schedule::new("0 2 * * *", "Europe/Berlin")?);
 /// let lock = Client::connect("redis://127.0.0.1")?.lock("lock:report")?;
 /// let scheduler = lock.max_hold(std::time::Duration::from_secs(3600))?.scheduler(nightly)?;
-/// let shutdown = CancellationToken::new();
-/// scheduler.run(&shutdown, |held, attempt| write_report(&attempt.slot(), held.token()))?;
+/// scheduler.run(|held, attempt| write_report(&attempt.slot(), held.token()))?;
 /// # Ok(()) }
 /// ```
 #[derive(Debug, Clone)]
@@ -43,29 +42,33 @@ impl Scheduler {
         checked fn max_lateness(limit: Duration);
     }
 
-    /// Runs `work` for each occurrence that this instance wins, until another thread cancels `shutdown`. A run that is
-    /// in progress then finishes first.
+    /// Ends this loop after its run when `token` is cancelled. See [`Scheduler::until`](crate::Scheduler::until).
+    pub fn until(self, token: CancellationToken) -> Self {
+        Self(self.0.until(token))
+    }
+
+    /// Runs `work` for each occurrence that this instance wins, until another thread
+    /// [closes](super::Client::close_within) the client.
     ///
-    /// `work` is not interrupted if the lock is lost, so it should check [`Held::is_held`] between steps.
+    /// `work` cannot be interrupted, so it should check [`Held::is_held`] and [`Held::is_stop_requested`] before each step.
     ///
     /// # Errors
     ///
-    /// See [`Scheduler::run`](crate::Scheduler::run).
+    /// See [`Scheduler::run`](crate::Scheduler::run), which also describes the hand-over at a shutdown.
     pub fn run<E: Display>(
         mut self,
-        shutdown: &CancellationToken,
         mut work: impl FnMut(Held, SlotAttempt) -> Result<(), E>,
     ) -> Result<(), Error> {
-        while let Some(run) = block_on(self.0.next_in_loop(shutdown.cancelled()))? {
+        self.0.begin_loop()?;
+        while let Some((run, call)) = block_on(self.0.next_in_loop())? {
             let attempt = run.attempt.clone();
-            let held = run.guard.held();
-            let result = execute(run, |held| {
-                describe(
-                    held.as_async(),
-                    catch_unwind(AssertUnwindSafe(|| work(held.clone(), attempt.clone()))),
-                )
+            // The view that the work receives says whether its run was handed over.
+            let mut view = run.guard.held();
+            let result = execute(run, &call, |held| {
+                view = held.as_async().clone();
+                conclude(&view, &call, catch_unwind(AssertUnwindSafe(|| work(held, attempt.clone()))))
             });
-            self.0.report(&attempt, &held, result);
+            self.0.report(&attempt, &view, result);
         }
         Ok(())
     }

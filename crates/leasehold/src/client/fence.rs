@@ -12,7 +12,7 @@ use leasehold_fencing::{Issuer, Transport};
 
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::backend::{Failure, Router};
-use crate::engine::Driver;
+use crate::engine::{self, Driver};
 
 /// The options by which a client's locks number their tokens.
 #[derive(Clone, Copy)]
@@ -65,7 +65,11 @@ impl Transport for FenceTransport {
             if tokio::runtime::Handle::try_current().is_err() {
                 return Err(with_outcome(ErrorKind::Config, "a fenced call needs a tokio runtime", false));
             }
-            match router.send_fenced(command, key, &arguments, policy_at, timeout, has_effect).await {
+            let gives_up_on = |server: &str| engine::has_waited_enough_for(&self.driver.context, server);
+            match router
+                .send_fenced(command, key, &arguments, policy_at, timeout, has_effect, gives_up_on)
+                .await
+            {
                 Ok(Err(reply)) if Failure::of(&reply) == Failure::SharedReply => {
                     Err(with_outcome(reply.kind().clone(), reply.details(), true))
                 }

@@ -118,39 +118,46 @@ impl Client {
         self.handles.named(name, Kind::Lock)
     }
 
-    /// Cancels all waits, ends all holds and disconnects, taking at most `within`. This closes every clone.
+    /// Stops all work, releases its locks and disconnects, taking at most `within`. This closes every clone.
     ///
-    /// Except in spawned work, waits fail at once with [`ErrorKind::Closed`](crate::ErrorKind::Closed). A lock is never
-    /// released while its work is executing or it has a guard, and the client renews it until then:
+    /// On `SIGTERM`, first stop accepting work, then call this with the rest of the grace period. It
+    /// [asks work to stop](crate::Held::stop_requested), and keeps renewing while it waits for that work. Work that takes too
+    /// long loses its hold with [`LostReason::Closed`](crate::LostReason::Closed), which drops async work at its next await.
     ///
-    /// | The hold belongs to | What happens | The lock is released |
+    /// | The hold belongs to | It is asked to stop | It is lost |
     /// |---|---|---|
-    /// | A guard without work | The hold is lost with [`LostReason::Closed`](crate::LostReason::Closed). | When its last guard is gone |
-    /// | `run`, `once`, [`Held::timeout`](crate::Held::timeout), an election or a scheduler | The hold is lost, which drops the work at its next await. | When the work has been dropped |
-    /// | Their blocking forms | The hold is lost, so `is_held` returns `false`. | When the work has returned |
-    /// | [`run_spawned`](Lock::run_spawned) | The work continues. | When the work has finished |
+    /// | [`run`](Lock::run), [`once`](Lock::once) or [`Election::run`] | At once | At 4/5 of `within` |
+    /// | A leader, or a blocking `run` or `once`, that has never checked for a request | Never | At once |
+    /// | A scheduler's run | At 1/2 of `within` | At 4/5 of `within` |
+    /// | [`run_spawned`](Lock::run_spawned) | At 1/2 of `within` | At the limit |
+    /// | A guard outside work, also with [`Held::timeout`](crate::Held::timeout) | Never | At once |
     ///
+    /// Work that finishes without having seen the request succeeds. Otherwise its result is
+    /// [`ErrorKind::Closed`](crate::ErrorKind::Closed), and a scheduler hands its run over to another instance. The loops of
+    /// elections and schedulers return `Ok(())`.
+    ///
+    /// # Using the client meanwhile
+    ///
+    /// Outside work, acquisitions and waits fail at once with `Closed`. Work can acquire and wait until 4/5 of `within`, and
+    /// its fenced writes continue, so it can save a checkpoint. Its nested calls and the guards that it acquires are treated as
+    /// the work itself is. A task or thread that it starts counts as a part of it only inside
+    /// [`Held::scope`](crate::Held::scope).
+    ///
+    /// # Releases
+    ///
+    /// A lock is never released while its work is executing or it has a guard, and the client renews it until then.
     /// **Release your own guards before this call,** or it waits for them until the limit.
     ///
-    /// Spawned work can use the client as before. It keeps the locks that it has acquired and those of its
-    /// [scope](crate::Held::scope), and it can acquire more. That does not extend to a task or thread that it starts
-    /// itself, or to a guard that was only moved into it. Start such work in the guard's scope instead. For concurrent calls
-    /// within the work, use `futures::future::join_all`, which spawns no tasks, and not a `JoinSet`.
+    /// At the limit, the locks of unfinished work are left to expire. A guard without work still releases its lock when it is
+    /// dropped. The client keeps its connections until then, but at most until that lease ends.
     ///
-    /// In the last fifth of `within`, new acquisitions and waits fail with `Closed` in spawned work too, so that long work
-    /// ends between two of its locks. The work keeps the locks that it has.
-    ///
-    /// At the limit, the remaining holds are lost and are no longer renewed. The locks of unfinished work are left to expire.
-    /// The same applies to a release that the server does not answer in time.
-    ///
-    /// A guard without work still releases its lock when it is dropped after the limit. The client keeps its connections
-    /// until then, but at most until that lease ends.
+    /// If the client has no connection to a server for 2 s, and knows of no replica, it stops waiting for that server. Its locks
+    /// then stay taken until their leases expire. Only the record of a job's success is retried until 4/5 of `within`. With a
+    /// replica, releases are retried until the limit.
     ///
     /// Only the task that polls a future can drop its work. If you keep such a future and no longer poll it, as after
     /// `select!` on `&mut future`, drop it before this call. Do not call this from work under a lock, because it would
-    /// wait for that work until the limit.
-    ///
-    /// On `SIGTERM`, first stop accepting work, then call this with the rest of the grace period.
+    /// wait for that work. If calls overlap, the earlier of their times applies.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

@@ -1,5 +1,6 @@
 //! The settings and state that a client's handles and tasks share.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -9,12 +10,13 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc};
 use tokio::task::unconstrained;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 use uuid::Uuid;
 
 use super::shutdown::ShutdownHooks;
 use super::state::{
-    CleanupQueue, Crowds, HoldEnding, InFlight, Lateness, PendingReleases, ReleaseDelays, ReleaseJob,
-    ReleaseKind, ReportedOutage, RequestKind, RequestLimits, SpawnedTasks, Table, UnservedCall, Watches,
+    CleanupQueue, Crowds, EnclosingWork, HoldEnding, InFlight, Lateness, PendingReleases, ReleaseDelays,
+    ReleaseJob, ReleaseKind, ReportedOutage, RequestKind, RequestLimits, Table, UnservedCall, Watches, Work,
 };
 use crate::backend::api::{Admit, Backend, BackendError, Priority};
 use crate::base::backstop::Backstop;
@@ -42,8 +44,10 @@ pub(crate) struct Context {
     pub(crate) clock: Clock,
     /// The background releases that have not been attempted yet. New requests for the same name wait for them.
     pub(crate) releases: Arc<PendingReleases>,
-    /// The tasks that `close` waits for.
-    pub(crate) spawned: SpawnedTasks,
+    /// Counts the calls that run work, for which `close` waits.
+    pub(crate) calls: TaskTracker,
+    /// Since when the closing client has found each server down, by address.
+    pub(super) down_since: Mutex<HashMap<String, Moment>>,
     /// Cancelled when `close` is called.
     pub(super) closing: CancellationToken,
     /// Part of every owner ID, by which the client recognizes its own owners in replies and push messages.
@@ -114,7 +118,8 @@ impl Context {
             settings,
             clock,
             releases,
-            spawned: SpawnedTasks::default(),
+            calls: TaskTracker::new(),
+            down_since: Mutex::default(),
             closing: CancellationToken::new(),
             client_id,
             // The random numbers only add jitter to delays. Half of the client's UUID gives each client its own seed.
@@ -193,6 +198,18 @@ impl Context {
     /// Returns `true` once `close` has been called.
     pub(crate) fn is_closing(&self) -> bool {
         self.closing.is_cancelled()
+    }
+
+    /// Waits until `close` has been called.
+    pub(crate) async fn until_closing(&self) {
+        self.closing.cancelled().await;
+    }
+
+    /// Returns the work of this client that the current thread is running or polling, unless closing has interrupted it.
+    pub(super) fn current_work(&self) -> Option<Arc<Work>> {
+        let work = EnclosingWork::current_of(self.client_id)?;
+        let lifecycle = self.table().lifecycle;
+        work.continues_in(lifecycle).then_some(work)
     }
 
     pub(super) fn table(&self) -> MutexGuard<'_, Table> {

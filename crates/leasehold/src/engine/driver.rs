@@ -1,21 +1,17 @@
 //! Starts a client's background tasks, and stops them when the client is closed or dropped.
 
-use std::future::poll_fn;
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tokio::runtime::Handle;
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::{AbortHandle, JoinHandle};
 use tokio_util::sync::CancellationToken;
-use tracing::{debug, warn};
 use uuid::Uuid;
 
 use super::context::{Context, Settings};
-use super::events::{loss, push, waitlist, work};
-use super::state::{Lifecycle, Record};
+use super::events::{loss, push};
+use super::state::Record;
 use super::tasks::{cleanup, delegates, leader_value, recheck, renewal, watch};
 use crate::backend::api::{Backend, PushHandler};
 use crate::base::backstop::Check;
@@ -23,9 +19,6 @@ use crate::base::{Background, Moment, metrics, panic};
 
 /// The pause before a task restarts after a panic, so that a repeated panic does not become a busy loop.
 const RESTART_DELAY: Duration = Duration::from_millis(50);
-
-/// The most locks that the warning about a timeout of closing names.
-const NAMED_LOCKS: usize = 3;
 
 /// Owns a client's tasks. When the last handle drops it, the tasks finish the pending releases and end.
 pub(crate) struct Driver {
@@ -119,8 +112,17 @@ impl Driver {
         self.background.spawn(leader_value::run(self.context.clone(), record, value, interval));
     }
 
+    pub(super) fn has_timed_out(&self) -> bool {
+        self.has_timed_out.load(Ordering::Relaxed)
+    }
+
+    /// Records that a call of `close` has reached its limit. Returns `false` if another one has done so before.
+    pub(super) fn mark_timed_out(&self) -> bool {
+        !self.has_timed_out.swap(true, Ordering::Relaxed)
+    }
+
     /// Stops the tasks and waits for them to end. Cancel safe, and concurrent callers all wait.
-    async fn stop(&self) {
+    pub(super) async fn stop(&self) {
         self.stop.cancel();
         let mut tasks = self.tasks.lock().await;
         // A handle is removed only after its task has ended. If this future is dropped, the next caller still waits for
@@ -132,7 +134,7 @@ impl Driver {
     }
 
     /// Ends the tasks and closes the connections immediately.
-    async fn abort(&self) {
+    pub(super) async fn abort(&self) {
         self.stop.cancel();
         self.abort_handles.iter().for_each(AbortHandle::abort);
         // The aborted cleanup task will not finish the queued releases, so a concurrent `close` must stop waiting.
@@ -141,7 +143,7 @@ impl Driver {
     }
 
     /// Ends the tasks when the remaining releases have finished, or else at `deadline`.
-    fn stop_by(self: &Arc<Self>, deadline: Moment) {
+    pub(super) fn stop_by(self: &Arc<Self>, deadline: Moment) {
         let context = self.context.clone();
         // Weak, because dropping the last handle must still stop the tasks.
         let driver = Arc::downgrade(self);
@@ -191,135 +193,4 @@ async fn panicked(task: &'static str, run: impl Future<Output = ()>) -> bool {
         tokio::time::sleep(RESTART_DELAY).await;
     }
     panicked
-}
-
-/// Closes the client, and gives up on the remaining releases after `within`. Waiters are cancelled first, so that
-/// releasing the holds does not grant a lock to them. Spawned work can use the client until it ends, but it
-/// cannot acquire or wait in the last fifth of `within`.
-pub(crate) async fn close(driver: &Arc<Driver>, within: Duration) {
-    // Closing cannot report an error, so a caller without a runtime uses the timers of the background thread.
-    let lacks_runtime = Handle::try_current().is_err_and(|error| error.is_missing_context());
-    let thread = lacks_runtime.then(Background::start).and_then(Result::ok);
-    let mut closing = pin!(close_in_runtime(driver, within));
-    poll_fn(|task| {
-        let _runtime = thread.as_ref().map(|thread| thread.runtime().enter());
-        closing.as_mut().poll(task)
-    })
-    .await;
-}
-
-async fn close_in_runtime(driver: &Arc<Driver>, within: Duration) {
-    let context = &driver.context;
-    // A process that inherited the client through `fork` has none of its tasks, and the parent still uses the locks.
-    if context.is_forked() {
-        return;
-    }
-    // An earlier call has given up on the releases. Waiting for them again would take all of `within` if a guard is left.
-    if driver.has_timed_out.load(Ordering::Relaxed) {
-        let _ = tokio::time::timeout(within, context.spawned.finished()).await;
-        return;
-    }
-    // Each step first advances the lifecycle, so that a concurrent call cannot add an owner or a hold that it would miss.
-    let waiters = cancel_waits(context, Lifecycle::Draining);
-    context.closing.cancel();
-    let last_fifth = tokio::time::sleep(within / 5 * 4);
-    let graceful = async {
-        // `idle` waits until all queued releases have finished, so the waiters have then left the server's queues. Half
-        // of the time is reserved for the holds, since an unreleased hold blocks its lock for the rest of its lease.
-        let _ = tokio::time::timeout(within / 2, context.cleanup.idle()).await;
-        // The other holds end before the spawned work, which may be waiting for their locks.
-        let holds = end_holds(context, Lifecycle::Draining);
-        debug!(waiters, holds, "closing");
-        tokio::select! {
-            biased;
-            () = context.spawned.finished() => {}
-            () = last_fifth => {}
-        }
-        // Work that is still running now fails at its next acquisition, which is a clean point for it to end. Otherwise
-        // the limit would interrupt it under a lock. It keeps the locks that it has until it ends.
-        cancel_waits(context, Lifecycle::Closed);
-        context.spawned.finished().await;
-
-        end_holds(context, Lifecycle::Closed);
-        // `end_holds` has counted each hold's release as unfinished, even if it must wait for work or a guard. So this
-        // also waits for those, while the holds are still renewed.
-        context.cleanup.idle().await;
-        driver.stop().await;
-    };
-    if tokio::time::timeout(within, graceful).await.is_err()
-        && !driver.has_timed_out.swap(true, Ordering::Relaxed)
-    {
-        cancel_waits(context, Lifecycle::Closed);
-        // The time may have run out before `graceful` reached the holds. Those of spawned work are left to expire.
-        end_holds(context, Lifecycle::Draining);
-        let last_deadline = allow_late_releases(context);
-        let left = leave_to_expire(context);
-        match last_deadline {
-            Some(deadline) => driver.stop_by(deadline),
-            None => driver.abort().await,
-        }
-        warn_of_timeout(within, &left);
-    }
-}
-
-/// Advances the client to `lifecycle`, and makes the calls that it does not admit fail with `Closed`. Returns the number
-/// of their owners.
-fn cancel_waits(context: &Context, lifecycle: Lifecycle) -> usize {
-    let owners = {
-        let mut table = context.table();
-        // A concurrent or earlier call of `close` may be further.
-        table.lifecycle = table.lifecycle.max(lifecycle);
-        table.waitlist.refused_by(lifecycle)
-    };
-    if lifecycle == Lifecycle::Closed {
-        let watches = context.watches.lock().close();
-        // Dropping the watches wakes their watchers, so it happens after the mutex is unlocked.
-        drop(watches);
-    }
-    for &owner in &owners {
-        waitlist::transition(context, |waitlist| waitlist.cancel(context.owner_id(owner)));
-    }
-    owners.len()
-}
-
-/// Ends each hold that `lifecycle` does not admit, as soon as no work and no guard relies on it. Returns their number.
-fn end_holds(context: &Context, lifecycle: Lifecycle) -> usize {
-    let mut records = context.table().held_records();
-    records.retain(|record| !lifecycle.admits(record.is_from_spawned_work));
-    for record in &records {
-        work::close_hold(context, record);
-    }
-    records.len()
-}
-
-/// Lets the guards without work release their locks after the time for closing. Returns the last deadline of their holds.
-fn allow_late_releases(context: &Context) -> Option<Moment> {
-    let records = context.table().held_records();
-    records.iter().filter(|record| work::allow_late_release(record)).map(|record| record.deadline()).max()
-}
-
-/// Ends the holds whose work or guards have outlasted the time for closing, and returns them. Their locks are not
-/// released, because that would let the next holder start while the current one may still be working.
-fn leave_to_expire(context: &Context) -> Vec<Arc<Record>> {
-    let mut records = context.table().held_records();
-    // This returns `false` if the hold has ended in the meantime.
-    records.retain(|record| work::leave_to_expire(context, record));
-    records
-}
-
-fn warn_of_timeout(within: Duration, left: &[Arc<Record>]) {
-    if left.is_empty() {
-        return warn!(
-            ?within,
-            "closing timed out; locks that were not released will expire with their leases"
-        );
-    }
-    let examples: Vec<_> = left.iter().take(NAMED_LOCKS).map(|record| record.keys.name()).collect();
-    warn!(
-        ?within,
-        locks = left.len(),
-        ?examples,
-        "closing timed out while guards or work still used locks, which may stay taken until their leases expire; \
-         release your guards before you close the client"
-    );
 }

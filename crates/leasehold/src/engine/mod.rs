@@ -3,12 +3,13 @@
 //! `README.md` here has the glossary, the states of an owner and the tasks. `docs/internals/architecture.md` has the
 //! invariants.
 //!
-//! Each module imports only those after it: [`driver`], [`tasks`], [`ops`], [`events`], [`context`], [`shutdown`],
-//! [`state`].
+//! Each module imports only those after it: [`closing`], [`driver`], [`tasks`], [`ops`], [`events`], [`context`],
+//! [`shutdown`], [`state`].
 //!
 //! One mutex protects the table. It is never held across an await or while a caller's task is woken.
 //! A [`Record`] has its own mutex, under which no other lock is taken.
 
+mod closing;
 mod context;
 mod driver;
 mod events;
@@ -17,8 +18,10 @@ mod shutdown;
 mod state;
 mod tasks;
 
+pub(crate) use closing::close;
 pub(crate) use context::{Settings, ensure_runtime};
-pub(crate) use driver::{Driver, close};
+pub(crate) use driver::Driver;
+pub(crate) use events::call::{RunningCall, note_stopped_call};
 pub(crate) use events::loss::{ensure_held, hold_state, lose};
 pub(crate) use events::work::{end_work, lease_of, move_to_current_task, report_detached};
 pub(crate) use ops::acquire::acquisition::Acquired;
@@ -30,6 +33,7 @@ pub(crate) use ops::acquire::wait::wait;
 pub(crate) use ops::admission::{as_one_call, as_work, is_call_unsent};
 pub(crate) use ops::change::{change, change_share};
 pub(crate) use ops::confirm::{confirm, proclaim, reissue};
+pub(crate) use ops::dead_server::has_waited_enough_for;
 pub(crate) use ops::hand_off::{adopt, hand_off};
 pub(crate) use ops::health::health;
 pub(crate) use ops::inspect::{evict, evict_hold, inspect, inspect_shared, request_stop};
@@ -46,5 +50,5 @@ pub(crate) use ops::watch::{Watcher, observe};
 pub(crate) use shutdown::SHUTDOWN_WAIT;
 #[cfg(feature = "blocking")]
 pub(crate) use state::Delayed;
-pub(crate) use state::{IfAbandoned, Nesting, Record, RunningAttempt, SpawnedTasks, Spec, WorkKind};
+pub(crate) use state::{EnclosingWork, IfAbandoned, Nesting, Record, RunningAttempt, Spec, Stop, WorkKind};
 pub(crate) use tasks::leader_value::LeaderValue;

@@ -2,6 +2,7 @@
 
 use std::pin::pin;
 use std::slice;
+use std::sync::Arc;
 
 use futures_util::future::{Fuse, FutureExt as _};
 use tracing::Instrument as _;
@@ -13,7 +14,7 @@ use super::single::Guard;
 use super::spawn::{spawn, while_scope_is_held};
 use super::work::{Executing, while_held};
 use crate::base::LostReason;
-use crate::engine::{self, HeldSemaphores, IfAbandoned, WorkKind};
+use crate::engine::{self, HeldSemaphores, IfAbandoned, RunningCall, WorkKind};
 use crate::types::{Done, Error};
 
 /// # Running work
@@ -45,7 +46,9 @@ impl Held {
     ///
     /// This method is cancel safe if `work` is.
     pub async fn timeout<F: Future>(&self, work: F) -> Result<F::Output, LostReason> {
-        let _executing = Executing::begin(vec![self.clone()], WorkKind::Interruptible, None);
+        // Closing must not interrupt this inside work that it waits for.
+        let _call = RunningCall::keep_for_enclosing(&self.driver.context, &self.record);
+        let _executing = Executing::begin(vec![self.clone()], None);
         let mut work = pin!(work.fuse());
         let result = while_held(work.as_mut(), || self.state(), self.ended()).await;
         if result.is_err() {
@@ -84,7 +87,8 @@ impl Guard {
         W: Future,
     {
         self.take_turn().await?;
-        self.run_and_release(IfAbandoned::ReleaseAndWarn, work).await
+        let call = self.begin_call(WorkKind::Async);
+        self.run_and_release(&call, IfAbandoned::ReleaseAndWarn, work).await
     }
 
     /// Runs `work` as [`Lock::run_spawned`](crate::Lock::run_spawned) does, and then releases this guard.
@@ -111,17 +115,21 @@ impl Guard {
         self.take_turn().await?;
         let holds = vec![self.held()];
         let work = |held: Held| while_scope_is_held(vec![held.clone()], Box::pin(async { work(held).await }));
-        spawn(holds, self.run_and_release(IfAbandoned::LeaveToExpire, work)).await
+        let run = async move |call: Arc<RunningCall>| {
+            self.run_and_release(&call, IfAbandoned::LeaveToExpire, work).await
+        };
+        spawn(holds, run).await
     }
 
     async fn run_and_release<W: Future>(
         self,
+        call: &RunningCall,
         if_abandoned: IfAbandoned,
         work: impl FnOnce(Held) -> W,
     ) -> Result<Done<W::Output>, Error> {
-        let result = self.run_work(if_abandoned, || work(self.held())).await;
+        let result = self.run_work(call, if_abandoned, || work(self.held())).await;
         let output = result.map_err(|reason| Error::lost(reason).with_lock(self.lock()))?;
-        let stopped = self.stop_message();
+        let stopped = call.stop_error();
         let lock = self.lock().to_owned();
         Ok(Done { output, stopped, lock, release: self.release().await })
     }
@@ -129,25 +137,30 @@ impl Guard {
     /// Runs `work` in the hold's span until it completes or the hold ends. The guard must have its turn.
     pub(crate) async fn run_work<W: Future>(
         &self,
+        call: &RunningCall,
         if_abandoned: IfAbandoned,
         work: impl FnOnce() -> W,
     ) -> Result<W::Output, LostReason> {
         let executing = self.begin_work(if_abandoned);
         let semaphores = self.semaphores_of_work();
         let work =
-            self.scope_of_work().around(async { semaphores.scope(engine::as_work(pin!(work()))).await });
+            self.scope_of_work(call).around(async { semaphores.scope(engine::as_work(pin!(work()))).await });
         // The work is dropped at the end of this statement, before it is recorded as finished.
         let result = while_held(pin!(work.instrument(self.span())), || self.state(), self.ended()).await;
         executing.finish();
         result
     }
 
-    pub(crate) fn begin_work(&self, if_abandoned: IfAbandoned) -> Executing {
-        Executing::begin(vec![self.held()], WorkKind::Interruptible, Some(if_abandoned))
+    pub(crate) fn begin_call(&self, kind: WorkKind) -> RunningCall {
+        RunningCall::begin(&self.driver.context, vec![self.record.clone()], kind)
     }
 
-    pub(crate) fn scope_of_work(&self) -> Scope {
-        scope_of_work(slice::from_ref(self))
+    pub(crate) fn begin_work(&self, if_abandoned: IfAbandoned) -> Executing {
+        Executing::begin(vec![self.held()], Some(if_abandoned))
+    }
+
+    pub(crate) fn scope_of_work(&self, call: &RunningCall) -> Scope {
+        scope_of_work(slice::from_ref(self), call)
     }
 
     pub(crate) fn semaphores_of_work(&self) -> HeldSemaphores {
@@ -164,7 +177,8 @@ impl AllGuard {
         W: Future,
     {
         self.take_turn().await?;
-        self.run_and_release(IfAbandoned::ReleaseAndWarn, work).await
+        let call = self.begin_call(WorkKind::Async);
+        self.run_and_release(&call, IfAbandoned::ReleaseAndWarn, work).await
     }
 
     /// Like [`run`](Self::run), but `work` runs in a task of its own and keeps the locks until it ends.
@@ -177,18 +191,22 @@ impl AllGuard {
         self.take_turn().await?;
         let AllHeld(holds) = self.held();
         let work = |all: AllHeld| while_scope_is_held(all.0.clone(), Box::pin(async { work(all).await }));
-        spawn(holds, self.run_and_release(IfAbandoned::LeaveToExpire, work)).await
+        let run = async move |call: Arc<RunningCall>| {
+            self.run_and_release(&call, IfAbandoned::LeaveToExpire, work).await
+        };
+        spawn(holds, run).await
     }
 
     async fn run_and_release<W: Future>(
         self,
+        call: &RunningCall,
         if_abandoned: IfAbandoned,
         work: impl FnOnce(AllHeld) -> W,
     ) -> Result<Done<W::Output>, Error> {
         let executing = self.begin_work(if_abandoned);
         let semaphores = self.semaphores_of_work();
         let work = async { semaphores.scope(engine::as_work(pin!(work(self.held())))).await };
-        let work = self.scope_of_work().around(work);
+        let work = self.scope_of_work(call).around(work);
         let result = while_held(pin!(work.instrument(self.span())), || self.state(), self.ended()).await;
         if result.is_ok() {
             executing.finish();
@@ -198,16 +216,22 @@ impl AllGuard {
         }
         let lock = self.name_for_error().to_owned();
         let output = result.map_err(|reason| Error::lost(reason).with_lock(&lock))?;
-        let stopped = self.stop_message();
+        let stopped = call.stop_error();
         Ok(Done { output, stopped, lock, release: self.release().await })
     }
 
-    pub(crate) fn begin_work(&self, if_abandoned: IfAbandoned) -> Executing {
-        Executing::begin(self.held().0, WorkKind::Interruptible, Some(if_abandoned))
+    pub(crate) fn begin_call(&self, kind: WorkKind) -> RunningCall {
+        // All of the locks belong to one client.
+        let context = &self.guards()[0].driver.context;
+        RunningCall::begin(context, self.holds().map(|held| held.record.clone()).collect(), kind)
     }
 
-    pub(crate) fn scope_of_work(&self) -> Scope {
-        scope_of_work(self.guards())
+    pub(crate) fn begin_work(&self, if_abandoned: IfAbandoned) -> Executing {
+        Executing::begin(self.held().0, Some(if_abandoned))
+    }
+
+    pub(crate) fn scope_of_work(&self, call: &RunningCall) -> Scope {
+        scope_of_work(self.guards(), call)
     }
 
     pub(crate) fn semaphores_of_work(&self) -> HeldSemaphores {
@@ -216,8 +240,8 @@ impl AllGuard {
 }
 
 /// Returns the scope in which the work of `guards` runs.
-fn scope_of_work(guards: &[Guard]) -> Scope {
-    let mut scope = Scope::current();
+fn scope_of_work(guards: &[Guard], call: &RunningCall) -> Scope {
+    let mut scope = Scope::for_call(call);
     for guard in guards {
         scope.add_for_work(guard, guard.has_turn());
     }

@@ -11,19 +11,24 @@ use pin_project_lite::pin_project;
 
 use super::held::Held;
 use crate::base::{HoldState, Keys};
-use crate::engine::{Driver, Nesting};
+use crate::engine::{Driver, EnclosingWork, Nesting, RunningCall};
 
 thread_local! {
-    /// The scope of the work that this thread is running or polling, which is empty between those calls.
+    /// The entries of the scope that this thread is running or polling in, which are empty between those calls.
     ///
     /// It has no destructor, so the blocking API can enter a scope in the destructor of another thread-local value. With
     /// tokio's `task_local!`, that would panic.
-    static CURRENT: RefCell<ManuallyDrop<Scope>> = const { RefCell::new(ManuallyDrop::new(Scope(Vec::new()))) };
+    static CURRENT: RefCell<ManuallyDrop<Vec<Entry>>> = const { RefCell::new(ManuallyDrop::new(Vec::new())) };
 }
 
-/// The holds of some work and of the work that encloses it, innermost last.
+/// The holds of some work and of the work that encloses it.
 #[derive(Clone)]
-pub(crate) struct Scope(Vec<Entry>);
+pub(crate) struct Scope {
+    /// Innermost last.
+    entries: Vec<Entry>,
+    /// The engine's view of the same work.
+    work: EnclosingWork,
+}
 
 #[derive(Clone)]
 struct Entry {
@@ -96,9 +101,12 @@ impl Held {
     ///
     /// # Requests to stop
     ///
-    /// If work checks for a [request to stop](Self::stop_requested) and one arrives, later nested calls of that lock still run
-    /// their work. Their `into_result` then fails with [`Stopped`](crate::ErrorKind::Stopped), and a nested `once` counts as
-    /// failed.
+    /// Calls in the scope receive this hold's [requests to stop](Self::stop_requested). Calls of the same lock also share
+    /// what its work knows: once any of them has taken a [`stop_token`](Self::stop_token), a request makes all of them count
+    /// as stopped.
+    ///
+    /// While the client [closes](crate::Client::close_within), a task in the scope can use it for as long as the hold's work
+    /// can.
     ///
     /// # Cancel safety
     ///
@@ -111,13 +119,18 @@ impl Held {
 
 impl Scope {
     pub(crate) fn current() -> Self {
-        CURRENT.with_borrow(|scope| Self::clone(scope))
+        Self { entries: CURRENT.with_borrow(|entries| entries.to_vec()), work: EnclosingWork::current() }
+    }
+
+    /// Returns the current scope, for the work of `call`.
+    pub(super) fn for_call(call: &RunningCall) -> Self {
+        Self { entries: CURRENT.with_borrow(|entries| entries.to_vec()), work: call.inner() }
     }
 
     /// Returns the scope that a task of `run_spawned` inherits, which has only the holds that it keeps.
     pub(super) fn for_spawned_work() -> Self {
         let mut scope = Self::current();
-        scope.0.retain(|entry| entry.reentry != Reentry::Off);
+        scope.entries.retain(|entry| entry.reentry != Reentry::Off);
         scope
     }
 
@@ -126,6 +139,7 @@ impl Scope {
         let mut scope = Self::current();
         for held in holds {
             scope.add(innermost_view(held), Reentry::Explicit);
+            scope.work.add_scope(&held.record);
         }
         scope
     }
@@ -144,26 +158,26 @@ impl Scope {
     }
 
     fn add(&mut self, held: Held, reentry: Reentry) {
-        self.0.push(Entry { held, reentry, is_dropped: false });
+        self.entries.push(Entry { held, reentry, is_dropped: false });
     }
 
     /// Returns the holds that calls in this scope re-enter.
     pub(super) fn holds(&self) -> impl DoubleEndedIterator<Item = &Held> {
-        self.0.iter().filter(|entry| entry.reentry != Reentry::Off).map(|entry| &entry.held)
+        self.entries.iter().filter(|entry| entry.reentry != Reentry::Off).map(|entry| &entry.held)
     }
 
     /// Returns the holds for which the user has opened a scope.
     pub(super) fn into_explicit_holds(self) -> impl Iterator<Item = Held> {
-        self.0.into_iter().filter(|entry| entry.reentry == Reentry::Explicit).map(|entry| entry.held)
+        self.entries.into_iter().filter(|entry| entry.reentry == Reentry::Explicit).map(|entry| entry.held)
     }
 
     /// Records that the work of this scope is being dropped. Only the work that drops it continues.
     fn mark_dropped(&mut self) {
         CURRENT.with_borrow(|current| {
-            for (index, entry) in self.0.iter_mut().enumerate() {
+            for (index, entry) in self.entries.iter_mut().enumerate() {
                 // A nested scope begins with the entries of the enclosing one. Searching for each of those would take
                 // quadratic time under a large multi-lock.
-                entry.is_dropped = match current.0.get(index) {
+                entry.is_dropped = match current.get(index) {
                     Some(enclosing) if Arc::ptr_eq(&enclosing.held.record, &entry.held.record) => {
                         enclosing.is_dropped
                     }
@@ -190,7 +204,8 @@ impl Scope {
     }
 
     fn swap_with_current(&mut self) {
-        CURRENT.with_borrow_mut(|current| mem::swap(self, current));
+        CURRENT.with_borrow_mut(|current| mem::swap(&mut self.entries, current));
+        self.work.swap_with_current();
     }
 
     /// Makes this the current scope whenever `work` is polled, and when it is dropped.
@@ -239,7 +254,7 @@ pub(crate) fn find(driver: &Arc<Driver>, keys: &Keys) -> Option<Held> {
 /// Returns whether this thread is running, polling or dropping work that holds `keys` on this client, with or without re-entry.
 pub(crate) fn nesting(driver: &Arc<Driver>, keys: &Keys) -> Nesting {
     let has_lock = |entry: &&Entry| is_hold_of(&entry.held, driver, keys);
-    let held = CURRENT.with_borrow(|scope| scope.0.iter().rfind(has_lock).map(|entry| entry.held.clone()));
+    let held = CURRENT.with_borrow(|entries| entries.iter().rfind(has_lock).map(|entry| entry.held.clone()));
     // Blocking work continues after a loss, and then waits for another holder.
     if held.is_some_and(|held| held.is_held()) { Nesting::InsideOwnWork } else { Nesting::Elsewhere }
 }
@@ -257,25 +272,26 @@ pub(super) fn innermost_view(held: &Held) -> Held {
 }
 
 fn innermost(matches: impl Fn(&Held) -> bool) -> Option<Held> {
-    CURRENT.with_borrow(|scope| scope.holds().rev().find(|held| matches(held)).cloned())
+    let is_match = |entry: &&Entry| entry.reentry != Reentry::Off && matches(&entry.held);
+    CURRENT.with_borrow(|entries| entries.iter().rfind(is_match).map(|entry| entry.held.clone()))
 }
 
 /// Returns whether this thread is running, polling or dropping work under a hold that is lost.
 pub(super) fn has_lost_hold() -> bool {
     // `Held::state` could log the loss, which must not happen in a destructor or while the scope is borrowed.
     let is_lost = |held: &Held| matches!(held.record.state(held.driver.context.now()), HoldState::Lost(_));
-    CURRENT.with_borrow(|scope| scope.0.iter().any(|entry| is_lost(&entry.held)))
+    CURRENT.with_borrow(|entries| entries.iter().any(|entry| is_lost(&entry.held)))
 }
 
 /// Runs `drop_work`, which drops the work of `held` after its end. The calls in that work can then see the cause.
 pub(super) fn drop_under(held: &Held, drop_work: impl FnOnce()) {
     let mut scope = Scope::current();
-    scope.0.push(Entry { held: held.clone(), reentry: Reentry::Off, is_dropped: true });
+    scope.entries.push(Entry { held: held.clone(), reentry: Reentry::Off, is_dropped: true });
     scope.enter(drop_work);
 }
 
 /// Returns whether this thread is running or polling work under `held`. Work that it is dropping does not count.
 pub(super) fn is_work_running(held: &Held) -> bool {
     let is_running = |entry: &Entry| !entry.is_dropped && Arc::ptr_eq(&entry.held.record, &held.record);
-    CURRENT.with_borrow(|scope| scope.0.iter().any(is_running))
+    CURRENT.with_borrow(|entries| entries.iter().any(is_running))
 }

@@ -20,15 +20,19 @@ use super::single::Guard;
 use super::turn::Turn;
 use super::work::{Executing, while_held};
 use crate::base::{HoldState, Outcome, panic};
-use crate::engine::{self, IfAbandoned, SpawnedTasks, WorkKind};
+use crate::engine::{self, IfAbandoned, RunningCall};
 use crate::types::{Done, Error, ErrorKind};
 
 /// Spawns `run`, which owns the guards of `holds`, and waits for its result. `holds` must not be empty. The output of
 /// the work is that of [`while_scope_is_held`].
-pub(super) async fn spawn<T: Send + 'static>(
+pub(super) async fn spawn<T, F>(
     holds: Vec<Held>,
-    run: impl Future<Output = Result<Done<Result<T, Error>>, Error>> + Send + 'static,
-) -> Result<Done<T>, Error> {
+    run: impl FnOnce(Arc<RunningCall>) -> F,
+) -> Result<Done<T>, Error>
+where
+    T: Send + 'static,
+    F: Future<Output = Result<Done<Result<T, Error>>, Error>> + Send + 'static,
+{
     let lock = holds[0].lock().to_owned();
     let driver = holds[0].driver.clone();
     let Ok(runtime) = Handle::try_current() else {
@@ -37,12 +41,12 @@ pub(super) async fn spawn<T: Send + 'static>(
     let scope = Scope::for_spawned_work();
     let enclosing = Enclosing::keep(&scope, &holds);
     // The work counts from now, so that a client that closes before the task starts does not interrupt it.
-    let executing = Executing::begin(holds.clone(), WorkKind::Spawned, None);
+    let running = Arc::new(begin_call(&holds, &scope));
 
     let (mut send_report, receive_report) = oneshot::channel();
     let mut call =
         PendingCall { receive_report, own: holds.clone(), inherited: scope.holds().cloned().collect() };
-    let run = run.map(|done| {
+    let run = run(running.clone()).map(|done| {
         let Done { output, stopped, lock, release } = done?;
         Ok(Done { output: output?, stopped, lock, release })
     });
@@ -58,21 +62,34 @@ pub(super) async fn spawn<T: Send + 'static>(
             never = warn_if_left_running(send_report.closed(), &holds[0]) => match never {},
         };
         enclosing.finish();
-        drop(executing);
-        // If the caller has gone, this drops the report.
+        // If the caller has gone, this drops the report. A closing client waits for what that logs.
         drop(send_report.send(report));
+        drop(running);
     };
-    let task = SpawnedTasks::track(call.kept_holds().map(|held| &held.driver.context.spawned), task);
 
     driver.background.spawn_work(&runtime, task.in_current_span());
     match (&mut call.receive_report).await.ok().and_then(|mut report| report.result.take()) {
-        Some(Ok(result)) => result,
+        Some(Ok(result)) => {
+            if result.as_ref().is_ok_and(Done::is_stopped) {
+                engine::note_stopped_call();
+            }
+            result
+        }
         Some(Err(panic)) => resume_unwind(panic),
         None => {
             let message = "the runtime shut down before the work completed";
             Err(Error::new(ErrorKind::Closed, message).with_lock(&lock).with_may_have_run(true))
         }
     }
+}
+
+fn begin_call(holds: &[Held], scope: &Scope) -> RunningCall {
+    let records = holds.iter().map(|held| held.record.clone()).collect();
+    let explicit: Vec<_> = scope.clone().into_explicit_holds().map(|held| held.record).collect();
+    let mut call = RunningCall::begin_spawned(&holds[0].driver.context, records, explicit.iter());
+    // The scope can have holds of other clients.
+    scope.holds().for_each(|held| call.join_work_under(&held.record));
+    call
 }
 
 /// A call that is waiting for its task. If it is dropped by work that continues under a lock of that task, it logs a warning.
@@ -169,6 +186,8 @@ struct Enclosing {
     /// Declared first, because it must be dropped before the guards.
     executing: Executing,
     _guards: Vec<Guard>,
+    /// Declared after the guards, so that the last of them releases its hold before closing can report that as lost.
+    _calls: Vec<RunningCall>,
     _turns: Vec<Arc<Turn>>,
 }
 
@@ -178,10 +197,12 @@ impl Enclosing {
         let direct = || own.iter().filter(|own| !is_reentered(own));
         let is_direct = |held: &Held| direct().any(|own| Arc::ptr_eq(&own.record, &held.record));
         let others: Vec<_> = scope.holds().filter(|held| !is_direct(held)).cloned().collect();
+        let keep = |held: &Held| RunningCall::keep_for_spawned(&held.driver.context, held.record.clone());
         Self {
+            _calls: others.iter().map(keep).collect(),
             _guards: others.iter().filter_map(|held| Guard::from_held(held.clone()).ok()).collect(),
             _turns: scope.holds().filter_map(|held| held.turn.upgrade()).collect(),
-            executing: Executing::begin(others, WorkKind::Spawned, Some(IfAbandoned::LeaveToExpire)),
+            executing: Executing::begin(others, Some(IfAbandoned::LeaveToExpire)),
         }
     }
 

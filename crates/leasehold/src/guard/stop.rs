@@ -1,4 +1,4 @@
-//! How a holder learns that another client has asked it to finish.
+//! How a holder learns that it has been asked to finish.
 
 use futures_util::future::select_all;
 use tokio_util::sync::CancellationToken;
@@ -8,17 +8,28 @@ use super::multi::AllHeld;
 
 /// # Requests to stop
 ///
-/// Learn that an operator or another program has asked this holder to finish.
+/// Learn that an operator, another program or a shutdown has asked this holder to finish.
 impl Held {
-    /// Waits until another client [asks this holder to stop](crate::Lock::request_stop), and returns the reason, which
-    /// can be empty. Never completes if the hold ends first, so a task should also wait for [`ended`](Self::ended).
+    /// Waits for a request to stop, and returns its reason, which can be empty. Never completes if the hold ends first, so a
+    /// task should also wait for [`ended`](Self::ended).
     ///
-    /// The request does not end the hold: the lease is renewed until the guard is released, so the work can take its
-    /// time to clean up.
+    /// A request comes from [another client](crate::Lock::request_stop), or from this one when it
+    /// [closes](crate::Client::close_within). It does not end the hold: the client keeps renewing the lease, so the work can
+    /// clean up.
     ///
-    /// Work that uses this method or one of the next three is expected to return early after a request. The
-    /// [result of a run](crate::Done::into_result) is then an error, an attempt of [`Lock::once`](crate::Lock::once) counts
-    /// as failed, and [`Election::run`](crate::Election::run) campaigns again.
+    /// Work has *seen* a request once this method or one of the next two has reported it. The work then counts as stopped,
+    /// even if it returns `Ok`: the [result of a run](crate::Done::into_result) is an error, an attempt of
+    /// [`Lock::once`](crate::Lock::once) has failed, and [`Election::run`](crate::Election::run) ends the term. **So check
+    /// before each step, and not after the last one.**
+    ///
+    /// # Nested calls
+    ///
+    /// A request also reaches the work of the calls that are nested in this hold's work or [scope](Self::scope). If one of them
+    /// has seen it, so has the enclosing work. It does not reach these:
+    ///
+    /// - A call that starts after the enclosing work has itself seen the request. Such a call can save a checkpoint.
+    /// - A call of `run_spawned` outside a scope of this hold.
+    /// - The work of an election or a scheduler.
     ///
     /// ```
     /// # async fn import_batch(_: u32) {}
@@ -45,35 +56,35 @@ impl Held {
     ///
     /// This method is cancel safe. The next call reports a request that a cancelled one missed.
     pub async fn stop_requested(&self) -> String {
-        self.record.stop().watch().requested().await.to_owned()
+        loop {
+            if let Some(reason) = self.stop_reason() {
+                return reason.to_owned();
+            }
+            self.record.stop().requested().await;
+        }
     }
 
-    /// Returns `true` if another client has [asked this holder to stop](Self::stop_requested). Sends nothing.
+    /// Returns `true` if there is a [request to stop](Self::stop_requested). Sends nothing.
     #[must_use]
     pub fn is_stop_requested(&self) -> bool {
         self.stop_reason().is_some()
     }
 
-    /// Returns the reason if another client has [asked this holder to stop](Self::stop_requested). It is that client's
+    /// Returns the reason if there is a [request to stop](Self::stop_requested). It can be another client's
     /// text, so escape it before printing it.
     #[must_use]
     pub fn stop_reason(&self) -> Option<&str> {
-        self.record.stop().watch().reason()
+        self.record.stop().check()
     }
 
-    /// Returns a token that is cancelled when another client [asks this holder to stop](Self::stop_requested). A loss
-    /// cancels only the [`cancellation_token`](Self::cancellation_token).
+    /// Returns a token that is cancelled at a [request to stop](Self::stop_requested). A loss cancels only the
+    /// [`cancellation_token`](Self::cancellation_token).
+    ///
+    /// The client cannot tell whether the work reads the token. Work that has taken one therefore counts as stopped after any
+    /// request, even if it has finished. Prefer [`is_stop_requested`](Self::is_stop_requested) where you can.
     #[must_use]
     pub fn stop_token(&self) -> CancellationToken {
-        self.record.stop().watch().token()
-    }
-
-    /// Returns the message for an error if the work may have ended early because of a request.
-    pub(crate) fn stop_message(&self) -> Option<String> {
-        self.record.stop().observed_reason().map(|reason| match reason {
-            "" => "the work was asked to stop".to_owned(),
-            _ => format!("the work was asked to stop: {reason:?}"),
-        })
+        self.record.stop().take_token()
     }
 }
 
@@ -92,9 +103,5 @@ impl AllHeld {
     #[must_use]
     pub fn is_stop_requested(&self) -> bool {
         self.holds().any(Held::is_stop_requested)
-    }
-
-    pub(crate) fn stop_message(&self) -> Option<String> {
-        self.holds().find_map(Held::stop_message)
     }
 }

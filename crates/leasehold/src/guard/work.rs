@@ -9,27 +9,23 @@ use futures_util::FutureExt as _;
 use super::held::Held;
 use super::scope;
 use crate::base::{HoldState, LostReason};
-use crate::engine::{self, IfAbandoned, WorkKind};
+use crate::engine::{self, IfAbandoned};
 
 /// Marks holds as in use until it is dropped. It must be dropped after the work, and before the guards.
 #[must_use]
 pub(crate) struct Executing {
     holds: Vec<Held>,
-    kind: WorkKind,
     /// What happens if this is dropped without a call to [`finish`](Self::finish).
     if_abandoned: Option<IfAbandoned>,
 }
 
 impl Executing {
     /// The caller must check that the holds are still held *after* this call, because the client may be closing.
-    pub(crate) fn begin(holds: Vec<Held>, kind: WorkKind, if_abandoned: Option<IfAbandoned>) -> Self {
-        // Closing must not interrupt a call inside spawned work either.
-        let is_in_spawned_work = holds.iter().any(|held| held.driver.context.spawned.has_current_task());
-        let kind = if is_in_spawned_work { WorkKind::Spawned } else { kind };
+    pub(crate) fn begin(holds: Vec<Held>, if_abandoned: Option<IfAbandoned>) -> Self {
         for held in &holds {
-            held.record.usage().begin_work(kind);
+            held.record.usage().begin_work();
         }
-        Self { holds, kind, if_abandoned }
+        Self { holds, if_abandoned }
     }
 
     /// Records that the work has completed, or was dropped because of a loss.
@@ -57,7 +53,7 @@ impl Drop for Executing {
             if let Some(effect) = abandoned {
                 record.abandon_work(effect);
             }
-            engine::end_work(&driver.context, record, self.kind);
+            engine::end_work(&driver.context, record);
         }
     }
 }

@@ -49,6 +49,15 @@ pub(crate) enum Retry {
     Stopped,
     /// The attempt has failed, and `Lock::retry_job` has allowed one more.
     Granted,
+    /// A scheduler has stopped the work for a shutdown. The attempt does not count, so the next one has the same number.
+    HandedOver,
+}
+
+impl Retry {
+    /// Returns `true` if the next attempt may start regardless of the slot's limit and delay.
+    pub(crate) fn is_granted(self) -> bool {
+        matches!(self, Self::Granted | Self::HandedOver)
+    }
 }
 
 impl SlotAttempt {
@@ -68,7 +77,7 @@ impl SlotAttempt {
     }
 
     /// Returns the number of this attempt in its slot, starting at 1. It is 0 for work that
-    /// [could not start](crate::OpenSlot::unstarted_attempt).
+    /// [could not start](crate::OpenSlot::unstarted_attempt). A run that a scheduler has handed over keeps its number.
     #[must_use]
     pub fn number(&self) -> u32 {
         self.number
@@ -145,6 +154,9 @@ impl fmt::Display for FailedAttempt {
         let at = timestamp(self.failed_at());
         let who = self.attempt.holder.name().escape_debug().to_string();
         match &self.error {
+            Some(error) if self.attempt.retry == Retry::HandedOver => {
+                write!(f, "attempt {number} by {who} was handed over at {at}: {error:?}")
+            }
             Some(error) => write!(f, "attempt {number} by {who} failed at {at}: {error:?}"),
             None => write!(f, "attempt {number} by {who} started at {at} and ended without a result"),
         }

@@ -71,15 +71,30 @@ impl JobStatus {
     /// Work that [could not start](crate::OpenSlot::unstarted_attempt) on one host does not count while another attempt
     /// is running in that slot. A run of the `leasehold` command counts as failed if its leftover processes have timed
     /// out, although its slot is closed.
+    ///
+    /// A run that was [handed over](Self::is_handed_over) counts only if no instance has taken it within a minute.
     #[must_use]
     pub fn is_failed(&self) -> bool {
-        (self.attempts.failing && !self.has_started_elsewhere()) || self.was_cut_short()
+        (self.attempts.failing && !self.is_running_elsewhere() && !self.is_handed_over())
+            || self.was_cut_short()
     }
 
-    /// Returns `true` if the latest failure is of work that could not start, and an attempt is running in its slot.
-    fn has_started_elsewhere(&self) -> bool {
-        let unstarted = self.attempts.failed().filter(|attempt| attempt.number == 0);
-        unstarted.zip(self.running()).is_some_and(|(unstarted, running)| unstarted.slot == running.slot)
+    /// Returns `true` if a scheduler has stopped its run for a shutdown within the last minute, and no other instance has
+    /// started it yet. [`last_failure`](Self::last_failure) has that run.
+    #[must_use]
+    pub fn is_handed_over(&self) -> bool {
+        let handed_over = self.attempts.failed().filter(|attempt| attempt.retry == Retry::HandedOver);
+        self.running().is_none()
+            && handed_over.is_some_and(|attempt| self.read_at < attempt.time() + OVERDUE_AFTER)
+    }
+
+    /// Returns `true` if the latest failure has used no attempt, and an attempt is running in its slot.
+    fn is_running_elsewhere(&self) -> bool {
+        let uncounted = self
+            .attempts
+            .failed()
+            .filter(|attempt| attempt.number == 0 || attempt.retry == Retry::HandedOver);
+        uncounted.zip(self.running()).is_some_and(|(uncounted, running)| uncounted.slot == running.slot)
     }
 
     /// Returns `true` if one hold has recorded a timeout and then closed its slot, as the command does when a job's
@@ -180,7 +195,7 @@ impl JobStatus {
         self.success.as_ref()
     }
 
-    /// Returns the latest failure, even if a success has followed it. [`is_failed`](Self::is_failed) describes when an
+    /// Returns the latest failure or hand-over, even if a success has followed it. [`is_failed`](Self::is_failed) describes when an
     /// older failure is kept instead.
     #[must_use]
     pub fn last_failure(&self) -> Option<&FailedAttempt> {

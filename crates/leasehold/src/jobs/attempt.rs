@@ -102,7 +102,7 @@ impl OpenSlot {
             // The attempt is kept, so that it can be recorded as failed later if its result does not reach the server.
             // `resend_failure` skips a failure without an error text, so it is not sent while the work is running.
             let failure = FailedAttempt { attempt: attempt.clone(), error: None, exit_code: None };
-            *unrecorded.lock() = Some((failure, record.stop().token()));
+            *unrecorded.lock() = Some((failure, record.stop().clone()));
             return Ok(Start::Attempt(attempt));
         }
         // No attempt has started. The reply gives no reason, so the client applies the server's rules to the records.
@@ -228,8 +228,9 @@ impl OpenSlot {
             FailedAttempt { attempt: attempt.clone(), error: Some(bounded_error(error)), exit_code };
         // The failure is stored before the request, so that a scheduler can resend it if the request fails.
         if let Some((unrecorded, stop)) = &mut *self.0.unrecorded.lock() {
-            // The hold was asked to stop. `Retry::Stopped` makes the slot refuse all but forced attempts.
-            if stop.is_cancelled() {
+            // `Retry::Stopped` makes the slot refuse all but forced attempts. Neither a shutdown nor a request to an enclosing
+            // hold may do that.
+            if stop.is_requested_directly() {
                 failure.attempt.retry = Retry::Stopped;
             }
             unrecorded.clone_from(&failure);
@@ -255,11 +256,14 @@ impl OpenSlot {
         self.record_failure(&attempt, &error, exit_code).await
     }
 
-    /// Records a failure. If that fails, the attempt still counts as failed, but has no description.
-    pub(crate) async fn record_failure_or_warn(&self, attempt: &SlotAttempt, description: &str) {
-        if let Err(error) = self.record_failure(attempt, description, None).await {
+    /// Records a failure, and returns whether that has worked. If not, the attempt still counts as failed, but has no
+    /// description.
+    pub(crate) async fn record_failure_or_warn(&self, attempt: &SlotAttempt, description: &str) -> bool {
+        let result = self.record_failure(attempt, description, None).await;
+        if let Err(error) = &result {
             warn!(lock = self.0.lock.name(), "cannot record why the work failed: {error}");
         }
+        result.is_ok()
     }
 
     /// Returns the holder that the slot's records name: the hold's owner, with the label of the handle that checked the

@@ -17,8 +17,8 @@ use super::job::status;
 use super::open_slot::{OpenSlot, SlotState};
 use super::read::SCHEDULE_LOG;
 use crate::backend::api::{SlotOp, SlotRecords};
+use crate::base::OwnerId;
 use crate::calendar::Schedule;
-use crate::job_records::attempt::Retry;
 use crate::job_records::fixed_slot::timestamp;
 use crate::job_records::{FailedAttempt, JobStatus, Pause, Slot, SlotAttempt, Success, occurrence};
 use crate::primitives::Lock;
@@ -39,6 +39,8 @@ pub(super) enum Step {
     Sleep(Duration),
     /// Wait at most this long for the lock, to start an attempt in this slot.
     Acquire(OpenSlot, Duration),
+    /// Wait at most this long for another instance to release the lock, and then plan again.
+    AwaitRelease(Duration),
 }
 
 /// Decides for one scheduler loop whether to sleep or to wait for the lock.
@@ -131,7 +133,11 @@ impl Planner {
         // would then sleep through.
         let due = *self.due.insert(due.min(next));
         if now < due {
-            return Ok(Step::Sleep(between(now, due).min(self.poll_interval)));
+            let limit = between(now, due).min(self.poll_interval);
+            // Starting as soon as the lock is free would repeat the run if the server has lost its data.
+            let may_be_handed_over =
+                job.running().is_some_and(|run| self.may_be_handed_over(run, occurrence));
+            return Ok(if may_be_handed_over { Step::AwaitRelease(limit) } else { Step::Sleep(limit) });
         }
         self.claim.reach(&self.lock, occurrence);
         let open = match self.lock.check_slot(&self.slot.clone().at(occurrence)).await {
@@ -144,8 +150,7 @@ impl Planner {
             // The slot has succeeded or allows no more attempts.
             _ => None,
         };
-        // If another instance is running the last allowed attempt, no retry can follow, so waiting for the lock is
-        // useless.
+        // If another instance is running the last allowed attempt, only a hand-over can follow. The next step waits for that.
         let has_attempts =
             |open: &OpenSlot| open.running().is_none_or(|run| run.number() < self.slot.rules.attempts);
         // After a failure to start, the first attempt is still to come, unless an operator has asked for a retry.
@@ -178,6 +183,14 @@ impl Planner {
         }
         // Only the due time has changed. The next step reads the server's clock again, and sleeps until then.
         Ok(Step::Sleep(Duration::ZERO))
+    }
+
+    /// Returns `true` if `run` is another instance's run of `occurrence`, which that may hand over to this loop.
+    fn may_be_handed_over(&self, run: &SlotAttempt, occurrence: SystemTime) -> bool {
+        // A client closes all of its loops together. Waiting for one of its own holds could also deadlock.
+        let client = self.lock.driver.context.client_id;
+        let is_own = run.holder.owner.parse().is_ok_and(|owner: OwnerId| owner.client == client);
+        run.by_loop && !is_own && run.scheduled_at() == Some(occurrence)
     }
 
     /// Returns a sleep if the job runs in another zone than this host's default. Logs that once for each occurrence.
@@ -287,9 +300,9 @@ impl Planner {
     }
 }
 
-/// Returns `true` if `Lock::retry_job` has given `occurrence` another attempt, which can start now.
+/// Returns `true` if `Lock::retry_job` or a hand-over has given `occurrence` another attempt, which can start now.
 fn awaits_granted_retry(job: &JobStatus, occurrence: SystemTime) -> bool {
-    let granted = job.attempts.failed().filter(|failed| failed.retry == Retry::Granted);
+    let granted = job.attempts.failed().filter(|failed| failed.retry.is_granted());
     granted.is_some_and(|failed| failed.scheduled_at() == Some(occurrence))
         && job.running().is_none()
         && job.pause().is_none()

@@ -14,7 +14,7 @@
 
 pub(crate) mod once;
 #[cfg(feature = "schedule")]
-pub(crate) mod scheduler;
+pub(crate) mod scheduled_run;
 
 mod alert;
 mod attempt;
@@ -30,6 +30,8 @@ mod read;
 #[cfg(feature = "schedule")]
 mod reconcile;
 mod retry;
+#[cfg(feature = "schedule")]
+mod scheduler;
 
 pub use crate::job_records::{
     FailedAttempt, JobStatus, Missed, Once, Pause, Ran, Slot, SlotAttempt, Success,

@@ -9,19 +9,23 @@
 
 use std::any::type_name;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use super::attempt::Start;
 use super::open_slot::{OpenSlot, SlotState};
-use crate::engine::{self, IfAbandoned};
+use crate::engine::{self, IfAbandoned, RunningCall, WorkKind};
 use crate::guard::held::SlotWork;
 use crate::guard::{Guard, Held};
+use crate::job_records::attempt::Retry;
 use crate::job_records::{Once, Ran, Slot, SlotAttempt, Success};
 use crate::primitives::Lock;
 use crate::primitives::deadline::Deadline;
-use crate::types::{Error, ErrorKind};
+use crate::types::Error;
+#[cfg(doc)]
+use crate::types::ErrorKind;
 
 /// # Running a job once
 ///
@@ -35,8 +39,8 @@ impl Lock {
     /// caller may make another one. [`Held::slot_attempt`] tells `work` its slot, and [`Held::describe_failure`] sets
     /// the text that [`job_status`](Self::job_status) shows for a failure.
     ///
-    /// If `work` looks for a [request to stop](Held::stop_requested) and there is one, its attempt has failed even if
-    /// it returns `Ok`. [`Ran::record`] is then an error of the kind [`ErrorKind::Stopped`].
+    /// If `work` has seen a [request to stop](Held::stop_requested), its attempt has failed even if it returns `Ok`.
+    /// [`Ran::record`] is then an error of the kind [`ErrorKind::Stopped`], or [`ErrorKind::Closed`] after a shutdown.
     ///
     /// **The work can still succeed twice:** if the process crashes or loses the lock between the work and its record,
     /// or if the server loses the record. A failover keeps the record under the [same conditions](crate::Ack) as a
@@ -109,9 +113,12 @@ impl Lock {
         F: FnOnce(Held) -> W,
         W: Future<Output = Result<T, E>>,
     {
-        match self.enter_slot(slot).await? {
+        match self.enter_slot(slot, WorkKind::Async).await? {
             // If this future is dropped during the work, the client releases the lock and logs a warning.
-            Entry::Started(run) => run.execute(IfAbandoned::ReleaseAndWarn, work).await,
+            Entry::Started(run, call) => {
+                let held = run.held();
+                run.execute(&held, &call, IfAbandoned::ReleaseAndWarn, || work(held.clone())).await
+            }
             Entry::Closed(success) => Ok(Once::AlreadyDone(success)),
         }
     }
@@ -122,11 +129,11 @@ impl Lock {
     }
 
     /// Acquires the lock if the slot is open, and starts an attempt.
-    pub(crate) async fn enter_slot(&self, slot: &Slot) -> Result<Entry, Error> {
-        engine::as_one_call(Box::pin(self.check_and_start(slot))).await
+    pub(crate) async fn enter_slot(&self, slot: &Slot, kind: WorkKind) -> Result<Entry, Error> {
+        engine::as_one_call(Box::pin(self.check_and_start(slot, kind))).await
     }
 
-    async fn check_and_start(&self, slot: &Slot) -> Result<Entry, Error> {
+    async fn check_and_start(&self, slot: &Slot, kind: WorkKind) -> Result<Entry, Error> {
         let mut slot = slot.clone();
         let mut retry = 0_u32;
         // This is the `max_wait` limit for all steps together, not a hold's deadline. `reply` allows a request a grace
@@ -160,11 +167,12 @@ impl Lock {
             let mut guard = deadline.apply(&lock.for_work()).acquire().await?;
             // The turn comes first, so that `start` sees the result of a concurrent nested call in the same slot.
             guard.take_turn().await?;
+            let call = guard.begin_call(kind);
             // The slot was checked without the lock. Another caller may have succeeded or failed in it since, so
             // `start` checks it again.
             let start = open.start(&guard).await;
             if let Ok(Start::Attempt(attempt)) = start {
-                return Ok(Entry::Started(SlotRun::new(guard, open, attempt)));
+                return Ok(Entry::Started(SlotRun::new(guard, open, attempt), call));
             }
             // The work will not run under this hold. The lock is released before the call returns or the delay begins.
             guard.release_or_warn().await;
@@ -181,7 +189,7 @@ impl Lock {
 /// The result of the steps before the work.
 pub(crate) enum Entry {
     /// The lock is held and an attempt is counted, so the caller must run the work.
-    Started(SlotRun),
+    Started(SlotRun, RunningCall),
     /// This success has closed the slot, so the work must not run.
     Closed(Success),
 }
@@ -207,25 +215,25 @@ impl SlotRun {
         Self { guard, slot, attempt }
     }
 
-    /// Runs `work` while the lock is held, records its result and releases the lock.
+    /// Runs `work` while the lock is held, records its result and releases the lock. The guard must have its turn,
+    /// and `held` is the [view](Self::held) that `work` uses.
     pub(crate) async fn execute<T, E, W>(
-        mut self,
+        self,
+        held: &Held,
+        call: &RunningCall,
         if_abandoned: IfAbandoned,
-        work: impl FnOnce(Held) -> W,
+        work: impl FnOnce() -> W,
     ) -> Result<Once<T, E>, Error>
     where
         W: Future<Output = Result<T, E>>,
     {
-        // `run_work` requires the turn. `enter_slot` has taken it already, but `Scheduler::next` has not.
-        self.guard.take_turn().await?;
-        let held = self.held();
         // The outer error means that the hold ended and the work was dropped. The inner result is the work's own.
         // `if_abandoned` says what happens to the lock if this future is dropped during the work.
-        match self.guard.run_work(if_abandoned, || work(held.clone())).await {
+        match self.guard.run_work(call, if_abandoned, work).await {
             Ok(Ok(output)) => {
                 // The result is recorded before the release. Otherwise the next holder would find the slot open, and
                 // run the work again.
-                let record = record_completion(&self.slot, &self.attempt, &held).await;
+                let record = record_completion(&self.slot, &self.attempt, held, call).await;
                 Ok(Once::Ran(Ran {
                     output,
                     record,
@@ -234,7 +242,7 @@ impl SlotRun {
                 }))
             }
             Ok(Err(error)) => {
-                self.slot.record_failure_or_warn(&self.attempt, &describe_failure::<E>(&held)).await;
+                record_error::<E>(&self.slot, &self.attempt, held).await;
                 self.guard.release_or_warn().await;
                 Ok(Once::Failed(error))
             }
@@ -251,7 +259,11 @@ impl SlotRun {
     /// Returns the view of the hold that the work receives.
     pub(crate) fn held(&self) -> Held {
         // The work reads `attempt` with `Held::slot_attempt`, and sets `error` with `Held::describe_failure`.
-        let work = SlotWork { attempt: self.attempt.clone(), error: Mutex::new(None) };
+        let work = SlotWork {
+            attempt: self.attempt.clone(),
+            error: Mutex::new(None),
+            is_handed_over: AtomicBool::new(false),
+        };
         Held { work: Some(Arc::new(work)), ..self.guard.held() }
     }
 }
@@ -262,17 +274,22 @@ pub(crate) async fn record_completion(
     slot: &OpenSlot,
     attempt: &SlotAttempt,
     held: &Held,
+    call: &RunningCall,
 ) -> Result<Success, Error> {
-    // There is a message only if a request to stop has arrived and the work has looked for one. Work that never looks
-    // cannot have returned early because of it.
-    let Some(message) = held.stop_message() else { return slot.record_success(held).await };
-    slot.record_failure_or_warn(attempt, &message).await;
-    Err(Error::new(ErrorKind::Stopped, message).with_lock(held.lock()))
+    let Some(error) = call.stop_error() else { return slot.record_success(held).await };
+    slot.record_failure_or_warn(attempt, &error.to_string()).await;
+    Err(error.with_lock(held.lock()))
 }
 
-/// Returns the description of an error that the work with the view `held` has returned.
-pub(crate) fn describe_failure<E>(held: &Held) -> String {
-    // The text is present only if it was set with `Held::describe_failure`. `E` need not implement `Display`.
-    let described = held.work.as_ref().and_then(|work| work.error.lock().take());
-    described.unwrap_or_else(|| format!("the work returned an error of type {}", type_name::<E>()))
+/// Records that the work with the view `held` has returned an error of the type `E`, which need not implement `Display`.
+pub(crate) async fn record_error<E>(slot: &OpenSlot, attempt: &SlotAttempt, held: &Held) {
+    let Some(work) = &held.work else { return };
+    // The text is present only if it was set with `Held::describe_failure`.
+    let described = work.error.lock().take();
+    let description =
+        described.unwrap_or_else(|| format!("the work returned an error of type {}", type_name::<E>()));
+    let retry = if work.is_handed_over.load(Ordering::Relaxed) { Retry::HandedOver } else { attempt.retry };
+    if !slot.record_failure_or_warn(&SlotAttempt { retry, ..attempt.clone() }, &description).await {
+        work.is_handed_over.store(false, Ordering::Relaxed);
+    }
 }

@@ -15,11 +15,10 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio_util::sync::CancellationToken;
 
 use crate::backend::api::{SlotOp, SlotRecords};
 use crate::base::ServerTime;
-use crate::engine::{self, RunningAttempt};
+use crate::engine::{self, RunningAttempt, Stop};
 use crate::job_records::attempt::Retry;
 use crate::job_records::fixed_slot::FixedSlot;
 use crate::job_records::rules::start::{Refusal, StartRequest};
@@ -169,8 +168,8 @@ pub(super) struct Checked {
     /// The failure to record for the latest attempt. It is kept until the server has the attempt's result, so that a
     /// scheduler can resend it after an outage. It has no error text while the work is running.
     ///
-    /// The token is cancelled when the hold is asked to stop. `record_failure` has no hold, and learns that from it.
-    pub(super) unrecorded: Mutex<Option<(FailedAttempt, CancellationToken)>>,
+    /// `record_failure` has no hold, and learns from the second value whether that was asked to stop.
+    pub(super) unrecorded: Mutex<Option<(FailedAttempt, Arc<Stop>)>>,
 }
 
 impl OpenSlot {

@@ -1,7 +1,6 @@
 //! Grants another attempt to a slot that has failed.
 
 use crate::backend::api::SlotOp;
-use crate::job_records::attempt::Retry;
 use crate::job_records::{FailedAttempt, Slot};
 use crate::primitives::Lock;
 use crate::types::Error;
@@ -52,6 +51,6 @@ impl Lock {
             return Ok(None);
         }
         let records = self.slot_request(SlotOp::Retry(failed)).await?;
-        Ok(records.attempts.failure.filter(|failure| failure.attempt.retry == Retry::Granted))
+        Ok(records.attempts.failure.filter(|failure| failure.attempt.retry.is_granted()))
     }
 }

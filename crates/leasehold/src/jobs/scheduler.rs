@@ -1,29 +1,27 @@
 //! A loop that runs a job at each occurrence of a schedule.
 //!
-//! The `Planner` decides when an attempt is due. This file waits for the lock, runs the work and retries after errors.
+//! The `Planner` decides when an attempt is due. This file waits for the lock and retries after errors, and
+//! `scheduled_run` runs the work.
+//!
 //! A *run* is one attempt. A slot is *open* until a success is recorded in it. A *foreign* value is one that this
 //! library did not write.
 
-use std::fmt::Display;
-use std::future::poll_fn;
-use std::panic::AssertUnwindSafe;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
-use futures_util::future::{MaybeDone, maybe_done};
 use tokio::time::sleep;
-use tracing::{Level, info, warn};
+use tokio_util::sync::CancellationToken;
+use tracing::{info, warn};
 
 use super::attempt::Start;
 use super::due::{Planner, Step};
 use super::once::SlotRun;
 use super::open_slot::OpenSlot;
 use super::read::SCHEDULE_LOG;
-use crate::base::{Kind, panic};
-use crate::engine::{IfAbandoned, Patience, ensure_runtime};
-use crate::guard::{Guard, Held};
-use crate::job_records::{Once, Ran, Slot, SlotAttempt};
+use crate::base::Kind;
+use crate::engine::{Patience, ensure_runtime};
+use crate::guard::Guard;
+use crate::job_records::Slot;
 use crate::primitives::{Lock, RwLock};
 use crate::types::{Error, ErrorKind};
 
@@ -62,7 +60,14 @@ impl Lock {
         };
         // `min_hold` could keep the lock taken past the next occurrence.
         let planner = Planner::new(self.without_min_hold().for_standby(), slot, schedule);
-        Ok(Scheduler { planner, last_run: None, run_to_end: None, retries_all: false, delay: Duration::ZERO })
+        Ok(Scheduler {
+            planner,
+            until: CancellationToken::new(),
+            last_run: None,
+            run_to_end: None,
+            retries_all: false,
+            delay: Duration::ZERO,
+        })
     }
 }
 
@@ -72,15 +77,16 @@ impl Lock {
 /// clock, which it reads once a minute while it is idle, and it outlasts outages.
 ///
 /// - After downtime or a long run, only the latest occurrence runs, if it is not [too late](Self::max_lateness). The
-///   others are logged, and the next run gets them from [`SlotAttempt::missed`].
+///   others are logged, and the next run gets them from [`SlotAttempt::missed`](crate::SlotAttempt::missed).
 /// - A job that has no record on the server, or had another schedule, first runs at the next occurrence.
 /// - If the slot has several [attempts](Slot::attempts), any instance repeats a failed or crashed run until the next
 ///   occurrence, unless the run was [asked to stop](Lock::request_stop). [`Lock::retry_job`] allows one more attempt.
 /// - If the server loses the success of the latest occurrence, a running loop restores it within a minute.
+/// - A run that stops for a shutdown is [handed over](Self::run) to another instance.
 /// - [`Lock::min_hold`] has no effect, and [`Lock::pause_job`] suspends the job.
 ///
 /// Failures are logged with the target `leasehold::schedule`, and [`Lock::job_status`] reports them. The last failed
-/// attempt of an occurrence is an `ERROR`, unless it was asked to stop or its client was closed. An attempt is also the last
+/// attempt of an occurrence is an `ERROR`, unless another client has asked it to stop. An attempt is also the last
 /// if its retry would not be due before the next occurrence. Other failures are warnings. An attempt whose success
 /// cannot be recorded counts as failed. If a process is killed during a run, the failure is logged only when the job next
 /// runs, as a warning. Without a `tracing` subscriber, failed and missed runs go to standard error, unless a logger of the
@@ -98,13 +104,14 @@ impl Lock {
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), leasehold::Error> {
 /// # let client = leasehold::memory::Store::new().client();
-/// # let shutdown = tokio::time::sleep(std::time::Duration::from_secs(24 * 3600));
+/// # let closing = client.clone();
+/// # tokio::spawn(async move { tokio::time::sleep(std::time::Duration::from_hours(24)).await; closing.close_within(std::time::Duration::from_secs(20)).await });
 /// use leasehold::{Schedule, Slot};
 ///
 /// let nightly = Slot::cron(Schedule::new("0 2 * * *", "Europe/Berlin")?);
 /// let lock = client.lock("lock:report")?.max_hold(std::time::Duration::from_secs(3600))?;
 /// let scheduler = lock.scheduler(nightly)?;
-/// scheduler.run(shutdown, |held, attempt| async move { write_report(&attempt.slot(), held.token()).await }).await?;
+/// scheduler.run(|held, attempt| async move { write_report(&attempt.slot(), held.token()).await }).await?;
 /// # Ok(()) }
 /// ```
 ///
@@ -117,12 +124,15 @@ impl Lock {
 /// # let client = leasehold::memory::Store::new().client();
 /// use std::time::Duration;
 ///
-/// use leasehold::{Schedule, Slot};
+/// use leasehold::{CancellationToken, Schedule, Slot};
 ///
 /// let lock = client.lock("lock:clean-up")?.max_hold(Duration::from_secs(240))?;
 /// let slot = Slot::cron(Schedule::new("*/5 * * * *", "UTC")?);
-/// let shutdown = tokio::time::sleep(Duration::from_secs(11 * 60));
-/// lock.scheduler(slot)?.run(shutdown, async |_, _| clean_up().await).await?;
+/// let stop = CancellationToken::new();
+/// let job = tokio::spawn(lock.scheduler(slot)?.until(stop.clone()).run(async |_, _| clean_up().await));
+/// tokio::time::sleep(Duration::from_secs(11 * 60)).await;
+/// stop.cancel();
+/// job.await.expect("the loop catches the panics of its work")?;
 ///
 /// let success = lock.last_success().await?.expect("`None` means that no success is recorded");
 /// println!("last cleaned up at {:?}", success.finished_at()); // a `SystemTime`
@@ -134,7 +144,9 @@ impl Lock {
 #[must_use = "a scheduler does nothing until it runs"]
 pub struct Scheduler {
     /// Has the lock and the schedule, and decides whether to sleep or to wait for the lock.
-    planner: Planner,
+    pub(super) planner: Planner,
+    /// Ends the loop between two runs.
+    until: CancellationToken,
     /// The slot of the latest run, kept so that `flush` can record a failure if the result did not reach the server.
     last_run: Option<OpenSlot>,
     /// The same slot, kept until the scheduler has the lock again. Its work may still be running in another task until then.
@@ -146,167 +158,6 @@ pub struct Scheduler {
 }
 
 impl Scheduler {
-    /// Runs `work` for each occurrence that this instance wins, until `shutdown` completes. A run that is in progress
-    /// then finishes first. To end it early, let `shutdown` cancel a token that the work checks, and return an error from
-    /// the work, because `Ok` closes the slot. The interrupted run has used an attempt, so another instance repeats it
-    /// only if the slot allows more.
-    ///
-    /// `work` runs as in [`Lock::once`]. Its error or panic is recorded and logged, and the loop continues. If `work`
-    /// is an async closure that owns or changes what it captures, use [`run_mut`](Self::run_mut).
-    ///
-    /// The error is printed with `{:#}`, which omits the `source` of most types. An `anyhow::Error` prints its causes.
-    ///
-    /// With one CPU, a spawned loop shares the only worker thread with all other tasks, such as a web server. Give CPU-bound
-    /// work its own thread, as with `spawn_blocking`.
-    ///
-    /// # Errors
-    ///
-    /// See [`next`](Self::next). The error is also logged at the level `ERROR`, unless the client was closed.
-    ///
-    /// # Cancel safety
-    ///
-    /// Cancelling drops `work`, cancels its [`cancellation_token`](Held::cancellation_token), and releases the lock after
-    /// the same delay as [`Lock::run`], usually 1 s. A slower write can arrive after the next holder has
-    /// started. An attempt that has started counts as failed, so prefer `shutdown`.
-    pub async fn run<E, F, W>(mut self, shutdown: impl Future, mut work: F) -> Result<(), Error>
-    where
-        E: Display,
-        F: FnMut(Held, SlotAttempt) -> W,
-        W: Future<Output = Result<(), E>>,
-    {
-        self.planner.lock = self.planner.lock.for_work();
-        let mut shutdown = pin!(maybe_done(async { drop(shutdown.await) }));
-        while let Some(run) = self.next_in_loop(&mut shutdown).await? {
-            self.execute(run, shutdown.as_mut(), &mut work).await;
-        }
-        Ok(())
-    }
-
-    /// Like [`run`](Self::run), for an async closure that changes what it captures. [`Election::run_mut`] explains how
-    /// to use one in a spawned task. A `move` closure changes its own copy of a value, so share one that you read
-    /// elsewhere, for example in an `Arc<AtomicU64>`.
-    ///
-    /// [`Election::run_mut`]: crate::Election::run_mut
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() -> Result<(), leasehold::Error> {
-    /// # let slot = leasehold::Slot::cron(leasehold::Schedule::new("@hourly", "UTC")?);
-    /// # let scheduler = leasehold::memory::Store::new().client().lock("report")?.scheduler(slot)?;
-    /// # let shutdown = tokio::time::sleep(std::time::Duration::from_secs(3 * 3600));
-    /// let mut slots = Vec::new();
-    /// scheduler.run_mut(shutdown, async |_held, attempt| {
-    ///     slots.push(attempt.slot());
-    ///     Ok::<_, std::io::Error>(()) // the error type must be named if nothing else determines it
-    /// }).await?;
-    /// # assert!(slots.len() >= 2);
-    /// # Ok(()) }
-    /// ```
-    ///
-    /// The closure can also own its state, such as a pool:
-    ///
-    /// ```
-    /// use leasehold::{Error, Scheduler};
-    /// use sqlx::PgPool;
-    ///
-    /// async fn purge_and_count(scheduler: Scheduler, pool: PgPool, shutdown: impl Future) -> Result<(), Error> {
-    ///     let mut total = 0;
-    ///     scheduler.run_mut(shutdown, async move |_held, _attempt| {
-    ///         total += sqlx::query("DELETE FROM sessions WHERE expires < now()").execute(&pool).await?.rows_affected();
-    ///         println!("this instance has deleted {total} sessions");
-    ///         Ok::<_, sqlx::Error>(()) // names the error type for `?`
-    ///     }).await
-    /// }
-    /// ```
-    #[doc = behaves_like!("Scheduler::run")]
-    pub async fn run_mut<E: Display>(
-        mut self,
-        shutdown: impl Future,
-        mut work: impl AsyncFnMut(Held, SlotAttempt) -> Result<(), E>,
-    ) -> Result<(), Error> {
-        self.planner.lock = self.planner.lock.for_work();
-        let mut shutdown = pin!(maybe_done(async { drop(shutdown.await) }));
-        while let Some(run) = self.next_in_loop(&mut shutdown).await? {
-            let work = &mut work;
-            // The braces move the reference out of the closure, so that the returned future can keep borrowing it.
-            self.execute(run, shutdown.as_mut(), |held, attempt| { work }(held, attempt)).await;
-        }
-        Ok(())
-    }
-
-    /// Like [`next`](Self::next), but also logs an error, which ends the loop. The caller of a loop in a spawned task or in
-    /// `join!` may not see that error before the shutdown.
-    pub(crate) async fn next_in_loop(&mut self, shutdown: impl Future) -> Result<Option<SlotRun>, Error> {
-        let result = self.next(shutdown).await;
-        if let Err(error) = &result
-            && error.kind() != ErrorKind::Closed
-        {
-            let lock = &self.planner.lock;
-            lock.alert(
-                Level::ERROR,
-                &format!("the scheduler of {} has stopped: {error}", lock.name().escape_debug()),
-            );
-        }
-        result
-    }
-
-    /// Runs `work`, and keeps polling `shutdown`, which may cancel a token that the work has.
-    ///
-    /// `MaybeDone` makes it safe to poll `shutdown` after it has completed, and lets the next call of `next` see that.
-    async fn execute<E: Display, W>(
-        &self,
-        run: SlotRun,
-        mut shutdown: Pin<&mut MaybeDone<impl Future>>,
-        work: impl FnOnce(Held, SlotAttempt) -> W,
-    ) where
-        W: Future<Output = Result<(), E>>,
-    {
-        let attempt = &run.attempt.clone();
-        let held = run.guard.held();
-        // Dropping the future is an ordinary way to end a loop, so `ReleaseLater` frees the lock without the warning that
-        // `once` logs.
-        let mut running = pin!(run.execute(IfAbandoned::ReleaseLater, |held| async move {
-            let work = async { work(held.clone(), attempt.clone()).await };
-            // A panic becomes a failed attempt, so that it does not end the loop.
-            describe(&held, AssertUnwindSafe(work).catch_unwind().await)
-        }));
-        let result = poll_fn(|task| {
-            let _ = shutdown.as_mut().poll(task);
-            running.as_mut().poll(task)
-        });
-        self.report(attempt, &held, result.await);
-    }
-
-    /// Logs a run that did not end well. No caller receives its failure, so that is an error unless a retry follows.
-    pub(crate) fn report(&self, attempt: &SlotAttempt, held: &Held, result: Result<Once<(), String>, Error>) {
-        let number = attempt.number();
-        let advice = if self.planner.is_last_without_delay(number) {
-            "; all attempts ran without a delay between them, so set `Slot::retry_after` to outlast an outage"
-        } else {
-            ""
-        };
-        let problem = match result {
-            Ok(Once::Failed(error)) => format!("failed: {error:?}{advice}"),
-            // The work returned `Ok` after it was asked to stop, which is recorded as a failure.
-            Ok(Once::Ran(Ran { record: Err(error), .. })) if error.kind() == ErrorKind::Stopped => {
-                format!("failed: {error}")
-            }
-            Ok(Once::Ran(Ran { record: Err(error), .. })) => {
-                format!("succeeded, but is not recorded: {error}")
-            }
-            Ok(_) => return,
-            // The hold ended before the work completed.
-            Err(error) => format!("was stopped: {error}{advice}"),
-        };
-        let name = self.planner.lock.name();
-        let message = format!("attempt {number} of {} for {} {problem}", name.escape_debug(), attempt.slot());
-        let context = &held.driver.context;
-        let was_ended_on_purpose = held.record.stop().reason().is_some() || context.is_closing();
-        let duration = context.now().since(held.record.acquired_at);
-        let is_final = self.planner.is_last(attempt, duration) && !was_ended_on_purpose;
-        self.planner.lock.alert(if is_final { Level::ERROR } else { Level::WARN }, &message);
-    }
-
     /// Sets how late an occurrence may start, after downtime or while an earlier run holds the lock. The default is one
     /// hour. It applies to the first attempt only.
     ///
@@ -330,47 +181,66 @@ impl Scheduler {
         Self { retries_all: true, ..self }
     }
 
+    /// Ends this loop when `token` is cancelled, while the client stays open. A run that is in progress finishes first, and is
+    /// not asked to stop.
+    pub fn until(self, token: CancellationToken) -> Self {
+        Self { until: token, ..self }
+    }
+
     /// Waits until this instance has the lock for an occurrence, and starts an attempt. Returns `None` if `shutdown`
-    /// completes first.
+    /// completes first, or the token of [`until`](Self::until) is cancelled.
     ///
-    /// This is one step of [`run`](Self::run), for callers that manage the guard and record the result themselves.
+    /// This is one step of [`run`](Self::run), for callers that manage the guard and record the result themselves. Closing
+    /// treats that guard as any other, so the run is not handed over.
     ///
     /// # Errors
     ///
     /// Fails at the start if the server denies access, or if the key of the job's record holds a foreign value. If the lock's
     /// own key holds one, the loop finds it only when a run is due, and keeps retrying.
     ///
-    /// Once the loop has worked, it logs and retries every error, and fails only if the client is closed. It notices that
-    /// within a minute, or within 12 hours on the in-memory store.
+    /// Once the loop has worked, it logs and retries every error, and fails only if the client closes.
     ///
     /// # Cancel safety
     ///
     /// If this is cancelled just as an attempt starts, the attempt counts as failed. `shutdown` does not have that
     /// effect.
     pub async fn next(&mut self, shutdown: impl Future) -> Result<Option<SlotRun>, Error> {
+        Ok(self.next_with(shutdown, |_| ()).await?.map(|(run, ())| run))
+    }
+
+    /// Like [`next`](Self::next), but also returns the result of `before_start`, which it calls just before the attempt starts.
+    pub(super) async fn next_with<T>(
+        &mut self,
+        shutdown: impl Future,
+        before_start: impl Fn(&Guard) -> T,
+    ) -> Result<Option<(SlotRun, T)>, Error> {
         let mut shutdown = pin!(shutdown);
+        let until = self.until.clone();
+        let lock = self.planner.lock.clone();
         loop {
             let acquired = tokio::select! {
                 biased;
                 _ = &mut shutdown => return Ok(None),
-                acquired = self.acquire_if_due() => acquired,
+                () = until.cancelled() => return Ok(None),
+                acquired = lock.unless_closing(self.acquire_if_due()) => acquired,
             };
-            // The start is outside the `select!`. If `shutdown` cancelled it, the server could count an attempt whose
-            // work never runs.
+            // The start is outside the `select!`. If that cancelled it, the server could count an attempt whose work never
+            // runs.
             let started = match acquired {
                 Ok(Some((slot, guard))) => {
                     self.end_previous_run();
-                    start(slot, guard).await
+                    let prepared = before_start(&guard);
+                    start(slot, guard).await.map(|run| run.zip(Some(prepared)))
                 }
                 Ok(None) => Ok(None),
                 Err(error) => Err(error),
             };
             match started {
-                Ok(Some(run)) => {
+                Ok(Some((run, prepared))) => {
                     self.note_recovery();
                     self.last_run = Some(run.slot.clone());
                     self.run_to_end = Some(run.slot.clone());
-                    return Ok(Some(run));
+                    return Ok(Some((run, prepared)));
                 }
                 Ok(None) => {}
                 Err(error) => self.back_off(error)?,
@@ -408,8 +278,9 @@ impl Scheduler {
 
     /// Lengthens the delay, or returns `error` if it ends the loop.
     fn back_off(&mut self, error: Error) -> Result<(), Error> {
-        // A closed client never works again. Any other permanent error ends the loop only until `retries_all` is set,
-        // so that a wrong configuration is reported at the start.
+        self.planner.lock.ensure_not_closing()?;
+        // A forked child's client never works again. Any other permanent error ends the loop only until `retries_all` is
+        // set, so that a wrong configuration is reported at the start.
         if error.kind() == ErrorKind::Closed || !(self.retries_all || may_pass(&error)) {
             return Err(error);
         }
@@ -461,15 +332,25 @@ impl Scheduler {
                 }
                 Ok(None)
             }
-            // `limit` can be zero or nearly so. Without a minimum, the loop would try a busy lock again and again
-            // without waiting.
-            Step::Acquire(slot, limit) => match self.acquire(limit.max(FIRST_RETRY_DELAY)).await {
-                Ok(guard) => Ok(Some((slot, guard))),
-                // The limit has passed, so the loop plans again. A full queue is reported at once, and is treated as an
-                // error so that the loop backs off.
-                Err(error) if error.busy().is_some_and(|busy| !busy.is_queue_full()) => Ok(None),
-                Err(error) => Err(error),
-            },
+            Step::Acquire(slot, limit) => Ok(Some(slot).zip(self.acquire_within(limit).await?)),
+            Step::AwaitRelease(limit) => {
+                self.note_recovery();
+                if let Some(guard) = self.acquire_within(limit).await? {
+                    guard.release_or_warn().await;
+                }
+                Ok(None)
+            }
+        }
+    }
+
+    /// Waits for the lock. Returns `None` if it is still busy after `limit`.
+    async fn acquire_within(&self, limit: Duration) -> Result<Option<Guard>, Error> {
+        // `limit` can be zero or nearly so. Without a minimum, the loop would try a busy lock again and again without
+        // waiting.
+        match self.acquire(limit.max(FIRST_RETRY_DELAY)).await {
+            // A full queue is reported at once, and is treated as an error so that the loop backs off.
+            Err(error) if error.busy().is_some_and(|busy| !busy.is_queue_full()) => Ok(None),
+            result => result.map(Some),
         }
     }
 
@@ -488,32 +369,6 @@ impl Scheduler {
             result => result,
         }
     }
-}
-
-/// Converts an error or a panic of the work to text, and makes that the description that is recorded. A panic also
-/// cancels the hold's `cancellation_token`, so that the tasks that the work has spawned stop.
-pub(crate) fn describe(
-    held: &Held,
-    result: std::thread::Result<Result<(), impl Display>>,
-) -> Result<(), String> {
-    let text = match result {
-        Ok(Ok(())) => return Ok(()),
-        // The alternate form of an `anyhow::Error` includes its causes.
-        Ok(Err(error)) => format!("{error:#}"),
-        Err(payload) => {
-            // The panic was caught here, so the guard does not see it and would not cancel the token. A count above one
-            // means that the hold was re-entered. Other work then still uses the token, so it is cancelled only when the
-            // hold ends.
-            if held.hold_count() == 1 {
-                held.cancellation_token().cancel();
-            } else {
-                held.record.abandon_work(IfAbandoned::Release);
-            }
-            format!("the work panicked: {}", panic::message(&*payload))
-        }
-    };
-    held.describe_failure(&text);
-    Err(text)
 }
 
 /// Starts an attempt. If none may start, it releases the lock, and the next check of the slot finds the reason.

@@ -1,5 +1,6 @@
 //! Leader election.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use super::candidacy::Candidacy;
@@ -9,9 +10,9 @@ use super::shared_options::{HoldOptions, MapLocks, shared_options};
 use super::watch::Watch;
 use crate::backend::api::Observation;
 use crate::base::{LostReason, panic};
-use crate::engine::{self, IfAbandoned};
+use crate::engine::{self, IfAbandoned, WorkKind};
 use crate::guard::{Held, Leadership};
-use crate::types::{Done, Error, ErrorKind, Leader, Remaining, Seen, StopOutcome, limits};
+use crate::types::{Error, ErrorKind, Leader, Remaining, Seen, StopOutcome, limits};
 
 /// An election of one leader among candidates. Created by [`Client::election`](crate::Client::election). Cheap to
 /// clone.
@@ -46,58 +47,62 @@ pub struct Election {
 }
 
 impl Election {
-    /// Runs `work` whenever this candidate leads, until `work` completes. It then resigns.
+    /// Runs `work` whenever this candidate leads, until the client [closes](crate::Client::close_within).
     ///
     /// `work` runs as in [`Lock::run`], so it is dropped if the leadership is lost. The candidate then campaigns again
     /// after a backoff, and calls `work` again in its next term. If `work` changes what it captures, use
     /// [`run_mut`](Self::run_mut).
     ///
-    /// A panic in `work` is logged, and ends only the term. The next leader may repeat an interrupted step, so make each
-    /// step idempotent.
+    /// An error or a panic of `work` is logged, and ends only the term. It cancels the
+    /// [`cancellation_token`](Held::cancellation_token). After an error, the candidate pauses for 5 s. The next leader may
+    /// repeat an interrupted step, so make each step idempotent.
     ///
     /// A leader that is [asked to stop](Self::request_stop) steps down, and campaigns again at the back of the queue.
-    /// If `work` has looked for [such a request](Held::stop_requested) in this term, the leader waits until `work`
-    /// returns, and drops its output. Any other `work` is dropped at once, and the term ends with
-    /// [`LostReason::SteppedDown`].
+    /// If `work` has checked for [such a request](Held::stop_requested) in this term, the leader waits until `work`
+    /// returns. Any other `work` is dropped at once, and the term ends with [`LostReason::SteppedDown`]. Closing makes the same
+    /// distinction.
+    ///
+    /// The loop also ends if `work` returns `Ok(())` without having seen a request. Its result therefore does not show whether
+    /// `work` has run. For work that must finish, use [`Lock::run`] or [`Lock::once`].
     ///
     /// ```
-    /// # async fn schedule_jobs(_: leasehold::Token) -> std::io::Result<()> { Ok(()) }
+    /// # async fn reconcile(_: leasehold::Token) -> std::io::Result<()> { Ok(()) }
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let client = leasehold::memory::Store::new().client();
-    /// # let election = client.election("scheduler")?;
-    /// election.run("10.0.0.7:8080", |held| schedule_jobs(held.token())).await?.into_result()?;
+    /// # let election = client.election("reconciler")?;
+    /// election.run("10.0.0.7:8080", |held| reconcile(held.token())).await?;
     /// # Ok(()) }
     /// ```
     ///
     /// # Errors
     ///
-    /// At the start, see [`campaign`](Self::campaign). Once the candidate has led or queued, it logs and retries every
+    /// [`ErrorKind::Closed`] if closing had begun before this call. For the other errors at the start, see
+    /// [`campaign`](Self::campaign). Once the candidate has led or queued, it logs and retries every
     /// error of the server. [`max_wait`](Self::max_wait) applies to each campaign, so the loop can also end
-    /// with [`ErrorKind::Busy`] after a term in which `work` was interrupted.
+    /// with [`ErrorKind::Busy`] after a term.
     ///
     /// # Cancel safety
     ///
     /// Cancelling drops `work`, cancels its [`cancellation_token`](Held::cancellation_token), and resigns after the
     /// same delay as [`Lock::run`], usually 1 s. A slower write can arrive after the next leader has started, so fence it.
-    pub async fn run<F, W>(&self, value: &str, mut work: F) -> Result<Done<W::Output>, Error>
+    pub async fn run<E, F, W>(&self, value: &str, mut work: F) -> Result<(), Error>
     where
+        E: Display,
         F: FnMut(Held) -> W,
-        W: Future,
+        W: Future<Output = Result<(), E>>,
     {
-        let mut candidacy = Candidacy::new(&self.lock);
-        loop {
-            let leadership = Self::next_term(&mut candidacy, value).await?;
-            if let Some(done) = self.serve_term(leadership, &mut work).await {
-                return Ok(done);
-            }
+        let mut candidacy = Candidacy::new(&self.lock)?;
+        while let Some(leadership) = Self::next_term(&mut candidacy, value).await? {
+            serve_term(&mut candidacy, leadership, &mut work).await;
         }
+        Ok(())
     }
 
     /// Like [`run`](Self::run), for an async closure that changes what it captures.
     ///
-    /// In a spawned task, write `async move |held| …`, and return the state if you need it afterwards. The compiler
-    /// cannot prove that the future is `Send` if the closure borrows.
+    /// In a spawned task, write `async move |held| …`. The compiler cannot prove that the future is `Send` if the closure
+    /// borrows.
     ///
     /// ```
     /// # async fn send_next_page(_: u32, _: leasehold::Token) -> std::io::Result<()> { Ok(()) }
@@ -107,83 +112,50 @@ impl Election {
     /// # let election = client.election("outbox")?;
     /// let mut page = 0; // a later term continues where the last one stopped
     /// let send_pages = async |held: leasehold::Held| {
-    ///     while page < 100 {
+    ///     while page < 100 && !held.is_stop_requested() {
     ///         send_next_page(page, held.token()).await?;
     ///         page += 1;
     ///     }
     ///     Ok::<_, std::io::Error>(())
     /// };
-    /// election.run_mut("10.0.0.7:8080", send_pages).await?.into_result()?;
+    /// election.run_mut("10.0.0.7:8080", send_pages).await?;
     /// # Ok(()) }
     /// ```
     #[doc = behaves_like!("Election::run")]
-    pub async fn run_mut<T>(
+    pub async fn run_mut<E: Display>(
         &self,
         value: &str,
-        mut work: impl AsyncFnMut(Held) -> T,
-    ) -> Result<Done<T>, Error> {
-        let mut candidacy = Candidacy::new(&self.lock);
-        loop {
-            let leadership = Self::next_term(&mut candidacy, value).await?;
+        mut work: impl AsyncFnMut(Held) -> Result<(), E>,
+    ) -> Result<(), Error> {
+        let mut candidacy = Candidacy::new(&self.lock)?;
+        while let Some(leadership) = Self::next_term(&mut candidacy, value).await? {
             let work = &mut work;
-            if let Some(done) = self.serve_term(leadership, |held| { work }(held)).await {
-                return Ok(done);
-            }
+            serve_term(&mut candidacy, leadership, |held| { work }(held)).await;
         }
+        Ok(())
     }
 
-    /// Runs `work` for one term. If the term ends first, it returns `None`.
-    async fn serve_term<W: Future>(
-        &self,
-        leadership: Leadership,
-        work: impl FnOnce(Held) -> W,
-    ) -> Option<Done<W::Output>> {
-        let held = leadership.held();
-        let stop = leadership.record.stop();
-        let ignored_request = async {
-            stop.requested().await;
-            if stop.is_watched() {
-                std::future::pending::<()>().await;
-            }
-        };
-        let work = leadership.guard.run_work(IfAbandoned::ReleaseLater, || work(leadership.held()));
-        let result = tokio::select! {
-            biased;
-            result = panic::contain_async("leader", work) => result,
-            () = ignored_request => None,
-        };
-        let result = result.unwrap_or_else(|| {
-            // A loss also cancels the token that the work has given to its tasks.
-            engine::lose(&held.driver.context, &held.record, LostReason::SteppedDown);
-            Err(LostReason::SteppedDown)
-        });
-        match result {
-            Ok(output) if stop.observed_reason().is_none() => {
-                return Some(Done {
-                    stopped: None,
-                    output,
-                    lock: self.name().to_owned(),
-                    release: leadership.resign().await,
-                });
-            }
-            Ok(_) => leadership.guard.release_or_warn().await,
-            Err(reason) => {
-                tracing::debug!(election = self.name(), %reason, "campaigning again");
-                drop(leadership);
-            }
+    /// Campaigns for a loop's next term. Returns `None` if the work has finished, or the client is closing.
+    pub(crate) async fn next_term(
+        candidacy: &mut Candidacy,
+        value: &str,
+    ) -> Result<Option<Leadership>, Error> {
+        if candidacy.has_finished() {
+            return Ok(None);
         }
-        None
-    }
-
-    /// Campaigns for a loop's next term.
-    pub(crate) async fn next_term(candidacy: &mut Candidacy, value: &str) -> Result<Leadership, Error> {
         let election = Self { lock: candidacy.lock.clone() };
-        loop {
-            candidacy.back_off().await;
-            let result = election.campaign(value).await;
-            if !candidacy.must_retry(&result) {
-                return result;
+        let campaign = async {
+            loop {
+                candidacy.back_off().await;
+                let result = election.campaign(value).await;
+                if !candidacy.must_retry(&result) {
+                    return result;
+                }
             }
+        };
+        match election.lock.unless_closing(campaign).await {
+            Err(error) if election.lock.is_caused_by_closing(&error) => Ok(None),
+            result => result.map(Some),
         }
     }
 
@@ -328,6 +300,41 @@ impl MapLocks for Election {
     fn try_map_locks<E>(self, change: impl Fn(Lock) -> Result<Lock, E>) -> Result<Self, E> {
         Ok(Self { lock: change(self.lock)? })
     }
+}
+
+/// Runs `work` for one term.
+async fn serve_term<E: Display, W>(
+    candidacy: &mut Candidacy,
+    leadership: Leadership,
+    work: impl FnOnce(Held) -> W,
+) where
+    W: Future<Output = Result<(), E>>,
+{
+    let held = leadership.held();
+    let call = leadership.guard.begin_call(WorkKind::Leader);
+    let stop = held.record.stop();
+    let ignored_request = async {
+        stop.requested().await;
+        if stop.is_checked() {
+            std::future::pending::<()>().await;
+        }
+    };
+    let work = leadership.guard.run_work(&call, IfAbandoned::ReleaseLater, || work(held.clone()));
+    tokio::select! {
+        biased;
+        result = panic::contain_async("leader", work) => match result {
+            Some(Ok(result)) => candidacy.note_result(&held, &call, result),
+            Some(Err(reason)) => tracing::debug!(election = held.lock(), %reason, "the term has ended"),
+            None => step_down(&held),
+        },
+        () = ignored_request => step_down(&held),
+    }
+    leadership.guard.release_or_warn().await;
+}
+
+/// Ends the term of work that has been dropped. A loss also cancels the token that the work has given to its tasks.
+fn step_down(held: &Held) {
+    engine::lose(&held.driver.context, &held.record, LostReason::SteppedDown);
 }
 
 /// Returns `true` if a candidate that failed to publish its value may succeed in another term.

@@ -11,6 +11,7 @@ pub(crate) mod deadline;
 mod election;
 mod latch;
 mod lock;
+mod loops;
 mod multi;
 mod numbered;
 mod rw_lock;

@@ -1,6 +1,8 @@
 //! The result of work that ran under a lock.
 
-use super::error::{Error, ErrorKind};
+use super::error::Error;
+#[cfg(doc)]
+use super::error::ErrorKind;
 use crate::base::Outcome;
 
 /// The result of [`Lock::run`](crate::Lock::run): the output of the work, and the outcome of the release.
@@ -17,13 +19,13 @@ pub struct Done<T> {
     pub release: Result<Outcome, Error>,
     /// The name for the error of a loss.
     pub(crate) lock: String,
-    /// The message for the error, if the work may have returned early on request.
-    pub(crate) stopped: Option<String>,
+    /// The error to report if the work may have returned early on request.
+    pub(crate) stopped: Option<Error>,
 }
 
 impl<T> Done<T> {
-    /// Returns `true` if the work looked for a [request to stop](crate::Held::stop_requested) and there was one, so that
-    /// its output may be incomplete.
+    /// Returns `true` if the work has seen a [request to stop](crate::Held::stop_requested), so that its
+    /// output may be incomplete.
     #[must_use]
     pub fn is_stopped(&self) -> bool {
         self.stopped.is_some()
@@ -48,11 +50,12 @@ impl<T> Done<T> {
     /// [`Error::is_work_finished`] reports. An
     /// [unknown](Outcome::Unknown) outcome is not an error, because the work finished within its lease.
     ///
-    /// Otherwise [`ErrorKind::Stopped`] if the work [was stopped](Self::is_stopped).
+    /// Otherwise, if the work [was stopped](Self::is_stopped), [`ErrorKind::Stopped`] after another client's request, and
+    /// [`ErrorKind::Closed`] if only the closing client has asked.
     pub fn into_output(self) -> Result<T, Error> {
         check_release(self.release, &self.lock)?;
         match self.stopped {
-            Some(message) => Err(Error::new(ErrorKind::Stopped, message).with_lock(&self.lock)),
+            Some(error) => Err(error.with_lock(&self.lock)),
             None => Ok(self.output),
         }
     }

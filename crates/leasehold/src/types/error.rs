@@ -41,6 +41,9 @@ pub enum ErrorKind {
     /// reports this as [`Busy`](Self::Busy).
     QueueFull,
     /// The client was closed, or this process is a forked child of the one that created it. Create a new client.
+    ///
+    /// As the result of work, it means that the work returned after a closing client had
+    /// [asked it to stop](crate::Held::stop_requested), so it may be incomplete.
     Closed,
     /// The hold is lost. Stop the protected work. At a [barrier](crate::Barrier::wait), the party's place is lost.
     /// At a [latch](crate::Latch::wait), the latch has vanished without opening.
@@ -55,8 +58,8 @@ pub enum ErrorKind {
     Exhausted,
     /// An attempt has failed and the slot's [delay](crate::Slot::retry_after) has not passed, so the work did not run.
     TooSoon,
-    /// The work returned after it was [asked to stop](crate::Held::stop_requested), so it may be incomplete. In a slot,
-    /// its attempt has failed.
+    /// The work returned after another client had [asked it to stop](crate::Held::stop_requested), so it may be incomplete.
+    /// In a slot, its attempt has failed.
     Stopped,
     /// The lock was not acquired within [`max_wait`](crate::Lock::max_wait), because others hold it or wait for it.
     /// [`Error::busy`] has the details.

@@ -85,6 +85,12 @@ impl BackendError {
         Self::not_applied(BackendErrorKind::Closed, "the client is closed")
     }
 
+    /// Creates the error for a request that was never sent, because a closing client has stopped waiting for its server.
+    pub(crate) fn given_up(address: &str) -> Self {
+        let message = format!("the client is closing, and has stopped waiting for a connection to {address}");
+        Self::not_applied(BackendErrorKind::Unavailable, message)
+    }
+
     pub(crate) fn timed_out(address: &str) -> Self {
         let message = format!("{address} did not reply in time; check the server's load and the network");
         Self::maybe_applied(BackendErrorKind::TimedOut, message)

@@ -117,6 +117,11 @@ pub(crate) trait Backend: Send + Sync + 'static {
         self.ready(keys, timeout)
     }
 
+    /// Returns `true` if the client has no connection to the lock's server, and knows of no replica that could replace it.
+    fn is_down(&self, keys: &Keys) -> bool {
+        self.ready(keys, Duration::ZERO).is_some()
+    }
+
     /// Counts one request against the window of the lock's server, and returns `true`, if the window has room. The
     /// current task must then send its request at once. The default suits a backend that cannot be overloaded.
     fn try_admit(&self, _keys: &Keys, _priority: Priority) -> bool {

@@ -167,10 +167,11 @@ impl Job<'_> {
         }
         let rules = slot.rules;
         let previous = attempts.latest();
-        let count = previous.map(SlotAttempt::number).or(self.success(&slot.id).map(Success::attempt));
+        let used = |previous: &SlotAttempt| previous.number - u32::from(previous.retry == Retry::HandedOver);
+        let count = previous.map(used).or(self.success(&slot.id).map(Success::attempt));
         let number = count.unwrap_or(0).saturating_add(1);
-        let was_retry_due =
-            previous.is_some_and(|last| matches!(last.retry, Retry::After(_) | Retry::Granted));
+        let was_retry_due = previous
+            .is_some_and(|last| matches!(last.retry, Retry::After(_) | Retry::Granted | Retry::HandedOver));
         let may_retry = number < rules.attempts && (!rules.force || was_retry_due);
         let retry = if may_retry { Retry::After(rules.retry_after) } else { Retry::Exhausted };
         let by_loop = rules.loop_time.is_some();
@@ -286,7 +287,9 @@ impl Job<'_> {
     fn retry(&mut self, failed: &SlotAttempt) {
         let now = self.now;
         let latest = self.attempts(&failed.slot).and_then(Attempts::latest);
-        if self.success(&failed.slot).is_some() || !latest.is_some_and(|latest| latest.is_same(failed)) {
+        // A hand-over has allowed another attempt already.
+        let needs_grant = |latest: &SlotAttempt| latest.is_same(failed) && latest.retry != Retry::HandedOver;
+        if self.success(&failed.slot).is_some() || !latest.is_some_and(needs_grant) {
             return;
         }
         let end_crashed = |attempts: &mut Attempts| {

@@ -64,8 +64,10 @@ pub(crate) fn report(context: &Context, record: &Record, reason: LostReason, los
     metrics::lost(&record.class, reason);
     let held_for = lost_at.since(record.acquired_at);
     let lock = record.keys.name();
-    // A leader normally leads until its client is closed. A forked child reports `Closed` too, but has closed nothing.
-    let is_end_of_term = record.is_leadership() && reason == LostReason::Closed && !context.is_forked();
+    // A forked child reports `Closed` too, but has closed nothing.
+    let is_closed = reason == LostReason::Closed && !context.is_forked();
+    // A leader normally leads until its client is closed, or until it steps down.
+    let is_end_of_term = record.is_leadership() && (is_closed || reason == LostReason::SteppedDown);
     if is_end_of_term {
         info!(lock, owner = %record.owner, token = record.sequence(), ?held_for, %reason, "lock lost");
     } else {

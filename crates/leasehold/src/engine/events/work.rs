@@ -1,5 +1,6 @@
 //! Keeps a lock from passing on while work executes under it, and reports work that is abandoned.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::MutexGuard;
@@ -8,29 +9,51 @@ use tracing::warn;
 use super::loss;
 use crate::base::{LostReason, metrics, panic};
 use crate::engine::context::Context;
-use crate::engine::state::{HoldEnding, Record, ReleaseJob, Usage, WorkKind};
+use crate::engine::state::{HoldEnding, Record, ReleaseJob, Usage, Work};
 
-/// Ends a hold because the client is closing: its users see the loss at once, but the lock stays until its work and its
-/// last guard are gone.
-pub(crate) fn close_hold(context: &Context, record: &Record) {
+/// Asks the work that relies on a hold to stop, if the client's phase of closing calls for that.
+pub(crate) fn ask_to_stop(context: &Context, record: &Record) {
+    let lifecycle = context.table().lifecycle;
+    record.relying_work().iter().for_each(|work| work.ask_to_stop_in(lifecycle));
+}
+
+/// Applies the client's phase of closing to a hold. Unless work keeps the hold, its users see the loss at once, but the
+/// lock stays until its work and its last guard are gone.
+pub(crate) fn review_hold(context: &Context, record: &Record) {
+    ask_to_stop(context, record);
+    let lifecycle = context.table().lifecycle;
     let mut usage = record.usage();
-    // `close` can get here twice for one hold: in concurrent calls, and again when its time limit passes. The release
-    // must be counted only once.
-    if usage.is_closing {
+    let is_kept = record.acquired_by.iter().chain(usage.calls()).any(|work| work.continues_in(lifecycle));
+    // Each phase reviews the hold, but its release must be counted only once.
+    if is_kept || usage.is_closing || !record.is_live() {
         return;
     }
     usage.is_closing = true;
-    // The release counts as unfinished from now on, so `close` waits for the work as well.
+    // The release counts as unfinished from now on, so `close` waits for the guards as well.
     context.cleanup.release_started();
     continue_closing(context, record, usage);
 }
 
-/// Records that work has completed or has been dropped. `kind` says whether it was spawned work.
-pub(crate) fn end_work(context: &Context, record: &Record, kind: WorkKind) {
+/// Records that work has completed or has been dropped.
+pub(crate) fn end_work(context: &Context, record: &Record) {
     let mut usage = record.usage();
-    usage.end_work(kind);
+    usage.end_work();
     if usage.is_closing {
         continue_closing(context, record, usage);
+    }
+}
+
+/// Records that a call of `work` no longer relies on a hold.
+pub(super) fn end_call(context: &Context, record: &Record, work: &Arc<Work>) {
+    let mut usage = record.usage();
+    usage.end_call(work);
+    if usage.is_closing {
+        return continue_closing(context, record, usage);
+    }
+    drop(usage);
+    // The call may have been the last to keep the hold. If the client is not closing yet, its first review comes later.
+    if context.is_closing() {
+        review_hold(context, record);
     }
 }
 
@@ -43,17 +66,14 @@ pub(crate) fn end_guards(context: &Context, record: &Record) {
 
 /// Advances a hold whose client is closing, as far as its remaining work and guards allow.
 ///
-/// While spawned work is running, nothing changes. After that, the hold is reported as lost, which stops all other
-/// work. When no work and no guard is left, the hold ends and its release is queued.
+/// The hold is reported as lost, which stops its work. When no work and no guard is left, the hold ends and its release is
+/// queued.
 fn continue_closing(context: &Context, record: &Record, mut usage: MutexGuard<'_, Usage>) {
-    if usage.has_spawned_work() {
-        return;
-    }
     // `usage` is still locked, so work that begins on another thread is either counted below or sees the loss. Users
     // now see the hold as lost, but the client keeps renewing it, so that no other holder starts before the work stops.
     record.mark_closing();
     let is_in_use = usage.has_work() || record.guards() > 0;
-    // While either remains, the flag makes `end_work` and `end_guards` call this function again. Otherwise it is
+    // While either remains, the flag makes `end_work`, `end_call` and `end_guards` call this function again. Otherwise it is
     // cleared, so that work that ends later does not finish the release a second time.
     usage.is_closing = is_in_use;
     let is_late = usage.is_released_late;
@@ -68,7 +88,7 @@ fn continue_closing(context: &Context, record: &Record, mut usage: MutexGuard<'_
         }
         // This runs in destructors, and a tracing subscriber may panic.
         panic::contain("close", || loss::lose(context, record, LostReason::Closed));
-        // Matches `release_started` in `close_hold`. The release that `lose` has queued is counted separately.
+        // Matches `release_started` in `review_hold`. The release that `lose` has queued is counted separately.
         context.cleanup.release_finished();
     }
 }
@@ -76,7 +96,7 @@ fn continue_closing(context: &Context, record: &Record, mut usage: MutexGuard<'_
 /// Lets the last guard of a closing hold release the lock even after the hold has ended. Returns `false`, and changes
 /// nothing, if unfinished work relies on the hold.
 pub(crate) fn allow_late_release(record: &Record) -> bool {
-    // A hold that spawned work has acquired is not closing until that work has finished.
+    // A hold that spawned work keeps is not closing until that work has finished.
     let Some(mut usage) = record.usage_if_closing().filter(|usage| !usage.has_work()) else { return false };
     usage.is_released_late = true;
     true

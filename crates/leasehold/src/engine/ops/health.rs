@@ -55,7 +55,8 @@ fn lowest_count(backend: &dyn Backend, names: &[Keys]) -> Option<u32> {
 /// Reads an unused lock on each shard. Returns the names of those locks, and whether all shards deliver push messages.
 async fn read_shards(context: &Context, prefix: &str) -> Result<(Vec<Keys>, bool), Error> {
     context.ensure_not_forked()?;
-    if !context.table().lifecycle.admits(context.spawned.has_current_task()) {
+    let is_from_work = context.current_work().is_some();
+    if !context.table().lifecycle.admits(is_from_work) {
         return Err(BackendError::closed().into());
     }
     ensure_runtime()?;

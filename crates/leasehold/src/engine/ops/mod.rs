@@ -4,6 +4,7 @@ pub(super) mod acquire;
 pub(super) mod admission;
 pub(super) mod change;
 pub(super) mod confirm;
+pub(super) mod dead_server;
 pub(super) mod hand_off;
 pub(super) mod health;
 pub(super) mod inspect;

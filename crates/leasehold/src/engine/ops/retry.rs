@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tracing::debug;
 
+use super::dead_server;
 use crate::backend::api::{BackendError, Call};
 use crate::base::Keys;
 use crate::engine::context::Context;
@@ -38,6 +39,9 @@ async fn retry_while_unknown<T, F: Future<Output = Result<T, BackendError>>>(
     let mut unknown_since = None;
     loop {
         let sent = context.now();
+        if let Err(error) = dead_server::ensure_worth_trying(context, keys) {
+            return Err(BackendError { may_have_run: unknown_since.is_some(), ..error });
+        }
         let error = match request(attempt).await {
             Ok(reply) => return Ok(reply),
             Err(error) => error,

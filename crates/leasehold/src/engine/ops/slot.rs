@@ -6,6 +6,7 @@
 use tracing::debug;
 
 use super::admission::CallAdmission;
+use super::dead_server;
 use super::retry::{may_retry, send_with_retries};
 use crate::backend::api::{BackendError, SlotOp, SlotRecords, SlotReply, SlotRequest};
 use crate::base::{Keys, Kind};
@@ -91,6 +92,12 @@ pub(crate) async fn slot_request_while_held(
     let error = loop {
         if let Err(error) = loss::ensure_held(context, record) {
             break error;
+        }
+        // A success keeps waiting for a server that is down, because the job could otherwise repeat.
+        if !matches!(op, SlotOp::Succeed { .. })
+            && let Err(error) = dead_server::ensure_worth_trying(context, &record.keys)
+        {
+            break error.into();
         }
         match backend.slot(SlotRequest { keys: &record.keys, op }, timeout).await {
             Ok(SlotReply::Records(records)) => return Ok(records),

@@ -33,17 +33,14 @@ pub(crate) struct Watcher {
     /// The number of the first read that is recent enough for this watcher, and the receiver of the watch task's
     /// results. `None` if the watcher was created after the client was closed, or in a forked child.
     results: Option<(u64, watch::Receiver<Latest>)>,
-    /// Cancelled when the client begins to close. A watcher of spawned work instead ends when the watches are closed.
+    /// Cancelled when the client begins to close. A watcher in work instead ends when the watches are closed.
     ends_with: CancellationToken,
 }
 
 impl Watcher {
     pub(crate) fn new(context: Arc<Context>, keys: Keys) -> Self {
-        let ends_with = if context.spawned.has_current_task() {
-            CancellationToken::new()
-        } else {
-            context.closing.clone()
-        };
+        let ends_with =
+            if context.current_work().is_some() { CancellationToken::new() } else { context.closing.clone() };
         let results = if context.is_forked() { None } else { context.watches.lock().add(&keys) };
         // `add` has scheduled an immediate read, which the watch task sends.
         context.wake_watch.notify_one();

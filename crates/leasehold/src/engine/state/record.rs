@@ -5,8 +5,8 @@
 //! of a change.
 
 use std::num::NonZeroU16;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use leasehold_fencing::{MalformedToken, Token};
@@ -14,6 +14,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
+use super::lifecycle::Work;
 use super::limit::Limit;
 use super::phase::Phase;
 use super::release_delay;
@@ -34,8 +35,8 @@ pub(crate) struct Record {
     pub(crate) owner: OwnerId,
     /// An acquire request of this owner may still arrive, so the release must leave a tombstone.
     pub(crate) needs_tombstone: bool,
-    /// Spawned work has acquired the hold, so a closing client keeps it while it waits for such work.
-    pub(crate) is_from_spawned_work: bool,
+    /// The work that has acquired the hold. A closing client keeps the hold for as long as that work continues.
+    pub(crate) acquired_by: Option<Arc<Work>>,
     /// The call has found the lock taken before it got this hold.
     pub(crate) has_waited: bool,
     /// The number of a numbered permit plus one, which takes half the space of an `Option<u16>`.
@@ -85,7 +86,7 @@ struct Observers {
     /// Tells the hold's work to stop.
     cancellation: CancellationToken,
     /// The request to stop, and whether the user's code looks for one.
-    stop: OnceLock<Stop>,
+    stop: OnceLock<Arc<Stop>>,
     /// Counts the work that executes under the hold, so that closing the client can wait for it. May be locked before
     /// the status, but not after it.
     usage: Mutex<Usage>,
@@ -108,7 +109,7 @@ impl Record {
             keys: spec.keys.clone(),
             owner,
             needs_tombstone: false,
-            is_from_spawned_work: false,
+            acquired_by: None,
             has_waited: false,
             number: None,
             release_delay: release_delay::for_max_wait(spec.max_wait)
@@ -403,8 +404,8 @@ impl Record {
     }
 
     /// Returns the state of the request to stop, which exists even if no request has arrived.
-    pub(crate) fn stop(&self) -> &Stop {
-        self.observers().stop.get_or_init(Stop::default)
+    pub(crate) fn stop(&self) -> &Arc<Stop> {
+        self.observers().stop.get_or_init(Arc::default)
     }
 
     /// Returns what must happen because work was dropped under this hold, if any was.
@@ -429,6 +430,11 @@ impl Record {
     /// Locks the record of the work that executes under this hold.
     pub(crate) fn usage(&self) -> MutexGuard<'_, Usage> {
         self.observers().usage.lock()
+    }
+
+    /// Returns the work that has acquired the hold, followed by that of the calls that are running under it.
+    pub(crate) fn relying_work(&self) -> Vec<Arc<Work>> {
+        self.acquired_by.iter().chain(self.usage().calls()).cloned().collect()
     }
 
     /// Like [`usage`](Self::usage), but only if the client is closing and has yet to end the hold.

@@ -1,56 +1,177 @@
-//! The request to stop that a hold may receive.
+//! The requests to stop that a hold receives, and what its work knows of them.
+//!
+//! A request comes from an *operator*, which is any other client, or from the closing of a client. It is *direct* or
+//! *inherited* from the hold of enclosing work. Work *checks* when it looks for a request, and *sees* one when it finds one.
 
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
 
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
+
+/// The reason that work reads if no operator has asked.
+const CLOSING: &str = "the client is closing";
+
+/// The holds of one nested call. The call owns this, so its link to the enclosing holds ends with it.
+pub(crate) type NestedStops = Arc<[Arc<Stop>]>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Stop {
-    /// The text of the first request. It is set before the token is cancelled.
-    reason: OnceLock<String>,
-    /// Cancelled when a request arrives, to wake the tasks that wait for one.
+    /// The text of an operator's first direct request. It is set before the token is cancelled.
+    direct: OnceLock<String>,
+    /// The same for an inherited request.
+    inherited: OnceLock<String>,
+    /// Cancelled at any request. If neither text is set, the request has come from closing.
     token: CancellationToken,
-    /// The user's code looks for a request. If it does not, a request cannot be the reason why its work has ended.
-    is_watched: AtomicBool,
+    state: Mutex<State>,
 }
 
+#[derive(Debug, Default)]
+struct State {
+    is_checked: bool,
+    /// The work has taken a token, whose use the client cannot observe.
+    has_token: bool,
+    /// The work itself has seen a request, and not only one of its nested calls.
+    is_seen: bool,
+    /// How often the work or a nested call has seen a request. Calls that re-enter the hold share this value.
+    sightings: u64,
+    nested: Vec<Weak<[Arc<Stop>]>>,
+}
+
+/// How likely it is that work has returned early because of a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Awareness {
+    /// There is no request, or the work has not learnt of it.
+    Unaware,
+    /// A request has cancelled a token that the work has taken.
+    HasToken,
+    Seen,
+}
+
+/// Requests.
 impl Stop {
-    /// Stores a request, and wakes the watchers. Returns `false` if there was one already.
+    /// Stores an operator's direct request, and wakes the watchers. Returns `false` if there was one already.
     pub(crate) fn request(&self, reason: &str) -> bool {
-        let is_first = self.reason.set(reason.to_owned()).is_ok();
-        self.token.cancel();
+        let is_first = self.direct.set(reason.to_owned()).is_ok();
+        self.notify();
         is_first
     }
 
-    /// Records that the user's code looks for a request, and can therefore act on it.
-    pub(crate) fn watch(&self) -> &Self {
-        self.is_watched.store(true, Ordering::Relaxed);
-        self
+    pub(super) fn request_for_closing(&self) {
+        self.inherit(None);
     }
 
-    pub(crate) fn is_watched(&self) -> bool {
-        self.is_watched.load(Ordering::Relaxed)
+    /// Stores an operator's inherited request, or with `None` a request of a closing client.
+    fn inherit(&self, reason: Option<&str>) {
+        let is_new = match reason {
+            Some(reason) => self.inherited.set(reason.to_owned()).is_ok(),
+            None => !self.is_requested(),
+        };
+        if is_new {
+            self.notify();
+        }
     }
 
-    pub(crate) fn reason(&self) -> Option<&str> {
-        self.reason.get().map(String::as_str)
+    fn notify(&self) {
+        self.token.cancel();
+        let nested: Vec<_> = self.state.lock().nested.iter().filter_map(Weak::upgrade).collect();
+        nested.iter().for_each(|call| self.pass_on(call));
     }
 
-    /// Returns the reason if the user's code may have ended early because of a request.
-    pub(crate) fn observed_reason(&self) -> Option<&str> {
-        self.reason().filter(|_| self.is_watched())
+    fn pass_on(&self, call: &NestedStops) {
+        call.iter().for_each(|stop| stop.inherit(self.operator_reason()));
     }
 
-    /// Returns a token that the caller may cancel without effect on the others.
-    pub(crate) fn token(&self) -> CancellationToken {
+    /// Makes a nested call inherit this hold's requests, unless it [saves a checkpoint](Self::is_winding_down).
+    pub(crate) fn add_nested(&self, call: &NestedStops) {
+        if self.is_winding_down() {
+            return;
+        }
+        let mut state = self.state.lock();
+        // Removing the ended calls only when the list is full keeps many concurrent calls from taking quadratic time.
+        if state.nested.len() == state.nested.capacity() {
+            state.nested.retain(|call| call.strong_count() > 0);
+            let running = state.nested.len();
+            state.nested.reserve(running);
+        }
+        state.nested.push(Arc::downgrade(call));
+        drop(state);
+        // A request that arrives from now on finds the call in the list.
+        if self.is_requested() {
+            self.pass_on(call);
+        }
+    }
+
+    fn is_requested(&self) -> bool {
+        self.token.is_cancelled()
+    }
+
+    pub(crate) fn is_requested_directly(&self) -> bool {
+        self.direct.get().is_some()
+    }
+
+    /// Returns the reason if an operator has asked this hold or an enclosing one to stop.
+    pub(crate) fn operator_reason(&self) -> Option<&str> {
+        self.direct.get().or(self.inherited.get()).map(String::as_str)
+    }
+
+    /// Waits for a request, which does not count as a check.
+    pub(crate) async fn requested(&self) {
+        self.token.cancelled().await;
+    }
+}
+
+/// What the work knows.
+impl Stop {
+    /// Returns the reason of a request to the user's code.
+    pub(crate) fn check(&self) -> Option<&str> {
+        let is_requested = self.is_requested();
+        let mut state = self.state.lock();
+        state.is_checked = true;
+        state.is_seen |= is_requested;
+        state.sightings += u64::from(is_requested);
+        is_requested.then(|| self.operator_reason().unwrap_or(CLOSING))
+    }
+
+    /// Returns a token for the user's code, which may cancel it without effect on the others.
+    pub(crate) fn take_token(&self) -> CancellationToken {
+        let mut state = self.state.lock();
+        state.is_checked = true;
+        state.has_token = true;
+        drop(state);
         self.token.child_token()
     }
 
-    /// Waits for a request to stop, and returns its reason.
-    pub(crate) async fn requested(&self) -> &str {
-        self.token.cancelled().await;
-        // The default is never used, because `request` sets the reason before it cancels the token.
-        self.reason().unwrap_or_default()
+    /// Records that a nested call has been stopped. If this hold has a request too, its work has thereby seen that.
+    pub(crate) fn note_stopped_call(&self) {
+        if self.is_requested() {
+            self.state.lock().sightings += 1;
+        }
+    }
+
+    pub(crate) fn is_checked(&self) -> bool {
+        self.state.lock().is_checked
+    }
+
+    /// Returns `true` if the work itself knows of a request. The calls that it starts from then on save its checkpoint.
+    pub(crate) fn is_winding_down(&self) -> bool {
+        let is_requested = self.is_requested();
+        let state = self.state.lock();
+        state.is_seen || (state.has_token && is_requested)
+    }
+
+    pub(crate) fn sightings(&self) -> u64 {
+        self.state.lock().sightings
+    }
+
+    /// Returns the awareness of work that began when the hold had `earlier_sightings`.
+    pub(crate) fn awareness(&self, earlier_sightings: u64) -> Awareness {
+        let State { has_token, sightings, .. } = *self.state.lock();
+        if sightings > earlier_sightings {
+            Awareness::Seen
+        } else if has_token && self.is_requested() {
+            Awareness::HasToken
+        } else {
+            Awareness::Unaware
+        }
     }
 }

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::holders::{HolderKey, Holders};
+use super::lifecycle::Lifecycle;
 use super::long_hold::CountedAges;
 use super::record::Record;
 use super::renewal_queue::{RenewalQueue, bucket_end};
-use super::spawned::Lifecycle;
 use super::spec::Spec;
 use super::tracked::Tracked;
 use super::waitlist::Waitlist;

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 use super::attempts::RunningAttempts;
+use super::lifecycle::Work;
 
 #[derive(Debug, Default)]
 pub(crate) struct Usage {
     /// The number of futures and blocking closures that are executing under the hold.
-    pub(super) interruptible: u32,
-    /// The number of tasks of `run_spawned` that rely on the hold.
-    pub(super) spawned: u32,
+    executing: u32,
+    /// The work of each running call that relies on the hold.
+    calls: Vec<Arc<Work>>,
     /// The client is closing, and ends the hold when no work and no guard is left.
     pub(crate) is_closing: bool,
     /// Closing has timed out while only guards relied on the hold. The last of them releases the lock, although the hold
@@ -26,15 +27,6 @@ pub(crate) struct Usage {
     /// the hold has. The first of them creates it.
     pub(crate) turns: Option<Arc<Semaphore>>,
     pub(crate) attempts: RunningAttempts,
-}
-
-/// How work responds when the client closes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum WorkKind {
-    /// The hold is reported as lost, which drops async work and tells blocking work to return.
-    Interruptible,
-    /// The work continues to its end.
-    Spawned,
 }
 
 /// What the client does when a hold's last guard is dropped, if work under the hold was dropped before it completed.
@@ -55,26 +47,29 @@ pub(crate) enum IfAbandoned {
 }
 
 impl Usage {
-    pub(crate) fn begin_work(&mut self, kind: WorkKind) {
-        *self.count_of(kind) += 1;
+    pub(crate) fn begin_work(&mut self) {
+        self.executing += 1;
     }
 
-    pub(crate) fn end_work(&mut self, kind: WorkKind) {
-        *self.count_of(kind) -= 1;
+    pub(crate) fn end_work(&mut self) {
+        self.executing -= 1;
+    }
+
+    pub(crate) fn begin_call(&mut self, work: Arc<Work>) {
+        self.calls.push(work);
+    }
+
+    pub(crate) fn end_call(&mut self, work: &Arc<Work>) {
+        if let Some(index) = self.calls.iter().position(|other| Arc::ptr_eq(other, work)) {
+            self.calls.swap_remove(index);
+        }
+    }
+
+    pub(crate) fn calls(&self) -> &[Arc<Work>] {
+        &self.calls
     }
 
     pub(crate) fn has_work(&self) -> bool {
-        self.interruptible > 0 || self.has_spawned_work()
-    }
-
-    pub(crate) fn has_spawned_work(&self) -> bool {
-        self.spawned > 0
-    }
-
-    fn count_of(&mut self, kind: WorkKind) -> &mut u32 {
-        match kind {
-            WorkKind::Interruptible => &mut self.interruptible,
-            WorkKind::Spawned => &mut self.spawned,
-        }
+        self.executing > 0 || !self.calls.is_empty()
     }
 }

@@ -1,14 +1,16 @@
 //! One attempt of the cleanup task to send a release, and what follows from its result.
 
 use std::fmt::Display;
+use std::pin::pin;
 
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
 use crate::backend::api::{BackendError, ReleaseReply};
-use crate::base::Outcome;
+use crate::base::{Keys, Outcome};
 use crate::engine::context::Context;
 use crate::engine::events::waitlist;
+use crate::engine::ops::dead_server;
 use crate::engine::ops::release::{outcome, report_late_loss, send_release};
 use crate::engine::state::{HoldEnding, ReleaseJob, ReleaseKind};
 
@@ -32,16 +34,47 @@ pub(super) async fn attempt<'a>(active: ActiveJob<'a>, stop: &CancellationToken)
     {
         return Next::Done;
     }
-    let admitted = if job.waits_for_room() { context.admit_continuation(&job.keys).await } else { Ok(()) };
-    let result = match admitted {
-        Ok(()) => send_release(context, job).await,
-        Err(error) => Err(error),
+    let mut abandoned = pin!(until_abandoned(context, job.keys.clone(), job.waits_for_room()));
+    let result = tokio::select! {
+        biased;
+        error = &mut abandoned => {
+            report_failure(context, job, &error);
+            return Next::Done;
+        }
+        result = admit_and_send(context, job) => result,
     };
     let next = settle(active, result, stop);
     if let Next::Retry(active) = &next {
-        active.back_off(stop).await;
+        // The next attempt gives up at once if the client has abandoned the job.
+        tokio::select! {
+            biased;
+            () = active.back_off(stop) => {}
+            _ = abandoned => {}
+        }
     }
     next
+}
+
+async fn admit_and_send(context: &Context, job: &ReleaseJob) -> Result<ReleaseReply, BackendError> {
+    if job.waits_for_room() {
+        context.admit_continuation(&job.keys).await?;
+    }
+    send_release(context, job).await
+}
+
+/// Completes when a closing client gives up on a job. The server skips the queue entry of a client that has disconnected,
+/// so the client does not wait for a connection to remove one.
+async fn until_abandoned(context: &Context, keys: Keys, is_queue_entry: bool) -> BackendError {
+    context.until_closing().await;
+    loop {
+        if is_queue_entry && context.backend.ready(&keys, context.settings.command_timeout).is_some() {
+            return BackendError::closed();
+        }
+        if let Err(error) = dead_server::ensure_worth_trying(context, &keys) {
+            return error;
+        }
+        tokio::time::sleep(dead_server::POLL_INTERVAL).await;
+    }
 }
 
 /// Decides from its `result` what follows an attempt.

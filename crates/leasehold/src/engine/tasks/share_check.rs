@@ -64,9 +64,9 @@ async fn check(context: &Context, batch: &[Renew]) -> Option<BackendError> {
             for (request, state) in batch.iter().zip(states).filter(|(_, state)| *state != ShareState::Held) {
                 table.update_hold(request.owner.count, |hold| {
                     // The state is `Gone` or `AskedToStop`. The latter needs no renewal if the hold has already
-                    // received the request, and so has its `reason`. `recheck` makes a renewal due now, or after the
+                    // received the request. `recheck` makes a renewal due now, or after the
                     // one in flight.
-                    if state == ShareState::Gone || hold.record.stop().reason().is_none() {
+                    if state == ShareState::Gone || !hold.record.stop().is_requested_directly() {
                         hold.schedule.recheck(now);
                     }
                 });

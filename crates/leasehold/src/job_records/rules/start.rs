@@ -10,8 +10,8 @@
 //! 5. The caller's delay has not passed since the previous attempt failed. After a crash, the delay counts from the start
 //!    of that attempt.
 //!
-//! Cases 2, 3 and 5 do not apply if a retry was granted after the previous attempt. Nor do they apply after a failure
-//! to start, which has the number 0.
+//! Cases 2, 3 and 5 do not apply if the previous attempt was handed over, or a retry was granted after it. Nor do they
+//! apply after a failure to start, which has the number 0.
 
 use std::time::Duration;
 
@@ -52,7 +52,7 @@ impl<'a> StartRequest<'a> {
             return Some(Refusal::Paused(pause));
         }
         let previous =
-            self.attempts.latest().filter(|previous| previous.number > 0 && previous.retry != Retry::Granted);
+            self.attempts.latest().filter(|previous| previous.number > 0 && !previous.retry.is_granted());
         if previous.is_some_and(|previous| previous.retry == Retry::Stopped) {
             return Some(Refusal::Stopped);
         }

@@ -169,6 +169,7 @@ fn format_attempt(SlotAttempt { slot, number, id, holder, retry, by_loop, .. }: 
         Retry::Exhausted => format!(" e{EXHAUSTED}"),
         Retry::Stopped => format!(" e{STOPPED}"),
         Retry::Granted => format!(" g{number}"),
+        Retry::HandedOver => format!(" g{} h1", number.saturating_sub(1)),
     };
     let by_loop = if *by_loop { " p1" } else { "" };
     format!(
@@ -290,19 +291,23 @@ fn parse_success(text: &str, read_at: ServerTime) -> Option<Success> {
 /// r<delay>   a retry is allowed after this delay
 /// e<cause>   no retry is allowed; the cause is EXHAUSTED or STOPPED
 /// g<number>  a retry was granted; this number overrides the first one
+/// h1         the attempt was handed over; `g` then has the number before its own
 /// p1         a loop started the attempt
 /// ```
 fn parse_attempt(text: &str) -> Option<SlotAttempt> {
     let [time, number, owner, id, slot, rest] = words(text)?;
     let (metadata, who) = rest.split_once('|')?;
     let granted_after = metadata_item(metadata, 'g');
+    let is_handed_over = metadata_item(metadata, 'h').is_some();
+    let count = granted_after.or_else(|| number.parse().ok())?;
     Some(SlotAttempt {
         slot: SlotId(slot.to_owned()),
-        number: granted_after.or_else(|| number.parse().ok())?.try_into().ok()?,
+        number: count.checked_add(is_handed_over.into())?.try_into().ok()?,
         id: id.parse().ok()?,
         holder: Box::new(client_holder(owner, metadata, who, parse_time(time)?)),
         missed: None,
         retry: match (metadata_item(metadata, 'e'), metadata_item(metadata, 'r')) {
+            _ if is_handed_over => Retry::HandedOver,
             _ if granted_after.is_some() => Retry::Granted,
             (Some(STOPPED), _) => Retry::Stopped,
             (Some(_), _) => Retry::Exhausted,

@@ -138,6 +138,17 @@ impl RedisNode {
         self.state.links.pick(Link::Background).is_some()
     }
 
+    /// See [`ShardStatus::replicas`].
+    pub(crate) fn required_replicas(&self) -> Option<u32> {
+        let replicas = &self.state.process().replicas;
+        let count = match self.state.config.ack {
+            AckPolicy::Off => Some(0),
+            AckPolicy::Fixed(ack) => Some(ack.replicas),
+            AckPolicy::Counted => replicas.latest_count(),
+        };
+        count.filter(|count| *count > 0 || replicas.is_replicated())
+    }
+
     pub(crate) fn is_cluster(&self) -> bool {
         self.state.encoder.is_cluster()
     }
@@ -406,11 +417,6 @@ impl Backend for RedisNode {
         let is_standalone = self.state.is_standalone();
         let process = self.state.process();
         let replicas = &process.replicas;
-        let count = match config.ack {
-            AckPolicy::Off => Some(0),
-            AckPolicy::Fixed(ack) => Some(ack.replicas),
-            AckPolicy::Counted => replicas.latest_count(),
-        };
         let needs_no_ack = config.ack == AckPolicy::Off || replicas.count() == Some(0);
         let ack_delay = if needs_no_ack { Duration::ZERO } else { *ack_delay.lock() };
         ShardStatus {
@@ -429,7 +435,7 @@ impl Backend for RedisNode {
             first_pause_end: process.first_pause_end,
             needs_no_ack,
             has_restarted: process.pause().is_some(),
-            replicas: count.filter(|count| *count > 0 || replicas.is_replicated()),
+            replicas: self.required_replicas(),
             is_ack_overdue: replicas.is_overdue(),
             round_trip: ack_delay.max(links.round_trip()),
             answered_at: Some(links.answered_at()),

@@ -63,6 +63,21 @@ impl Router {
     fn opened(&self, keys: &Keys) -> Option<Arc<RedisNode>> {
         self.routes.map.borrow().owner(keys)?.opened().cloned()
     }
+
+    /// Returns `true` if the client knows of a replica of the primary that stores `key`.
+    fn has_replicas(&self, key: &[u8]) -> bool {
+        let shard = self.routes.map.borrow().owner_of_key(key).cloned();
+        let is_counted = shard.as_ref().and_then(|shard| shard.opened()?.required_replicas()).is_some();
+        // A client that does not wait for replicas does not count them, but Sentinels and clusters list them.
+        let in_cluster = shard.and_then(|shard| *shard.replicas.lock());
+        is_counted || in_cluster.unwrap_or_else(|| self.routes.sentinels.borrow().most_replicas()) > 0
+    }
+
+    /// Returns the address of the primary that stores `key`, if that [is down](Backend::is_down).
+    pub(super) fn address_if_down(&self, key: &[u8]) -> Option<String> {
+        let node = self.routes.map.borrow().owner_of_key(key)?.opened()?.clone();
+        (!node.is_usable() && !self.has_replicas(key)).then(|| node.address().to_owned())
+    }
 }
 
 impl Drop for Router {
@@ -230,14 +245,13 @@ impl Backend for Router {
 
     fn needs_grown_lease(&self, keys: &Keys) -> bool {
         let routes = &self.routes;
-        // A client that does not wait for replicas does not count them, but Sentinels and clusters list them.
-        let has_listed_replicas = || {
-            let in_cluster = routes.map.borrow().owner(keys).and_then(|shard| *shard.replicas.lock());
-            in_cluster.unwrap_or_else(|| routes.sentinels.borrow().most_replicas()) > 0
-        };
         !routes.connector.config.redisson
             && !slow_failover::is_known_to_be_fast(routes)
-            && (self.status(keys).replicas.is_some() || has_listed_replicas())
+            && self.has_replicas(keys.name().as_bytes())
+    }
+
+    fn is_down(&self, keys: &Keys) -> bool {
+        self.address_if_down(keys.name().as_bytes()).is_some()
     }
 
     fn note_vanished_hold(&self, keys: &Keys) {

@@ -23,7 +23,9 @@ const ATTEMPT: Duration = Duration::from_secs(1);
 impl Router {
     /// Sends a command to the primary of `key`. It is sent again only if it has certainly not run.
     ///
-    /// A reply for which `has_effect` is `true` waits for the replicas. A `timeout` covers the whole call.
+    /// A reply for which `has_effect` is `true` waits for the replicas. A `timeout` covers the whole call. While the
+    /// primary is down, `gives_up_on` receives its address, and can end the call sooner.
+    #[expect(clippy::too_many_arguments, reason = "all but one are those of `Transport::send`")]
     pub(crate) async fn send_fenced(
         &self,
         command: &'static str,
@@ -32,6 +34,7 @@ impl Router {
         policy_at: Option<usize>,
         timeout: Option<Duration>,
         has_effect: fn(&Value) -> bool,
+        gives_up_on: impl Fn(&str) -> bool,
     ) -> Result<FencedReply> {
         let connector = &self.routes.connector;
         let deadline = timeout.map(|timeout| connector.now() + timeout);
@@ -39,6 +42,9 @@ impl Router {
         let mut place = None;
         let mut failures = 0_u32;
         loop {
+            if let Some(server) = self.address_if_down(key).filter(|server| gives_up_on(server)) {
+                return Err(BackendError::given_up(&server));
+            }
             let started = connector.now();
             let connect_by = give_up_at.min(started + ATTEMPT);
             // A large write on a slow link must keep its turn.

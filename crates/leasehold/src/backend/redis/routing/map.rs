@@ -79,7 +79,7 @@ impl Map {
         self.owner_of_key(keys.name().as_bytes())
     }
 
-    fn owner_of_key(&self, key: &[u8]) -> Option<&Arc<Shard>> {
+    pub(super) fn owner_of_key(&self, key: &[u8]) -> Option<&Arc<Shard>> {
         match self {
             Self::Unknown(_) => None,
             Self::Single(shard) => Some(shard),

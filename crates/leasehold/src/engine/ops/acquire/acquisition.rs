@@ -17,7 +17,7 @@ use crate::engine::ops::time_limit::TimeLimit;
 use crate::engine::state::waitlist::{FullLease, PendingAcquire, Purpose, RequestEnd, Stage, Win};
 use crate::engine::state::{
     CountedAges, Evidence, Hold, HolderKey, LeaveCause, Nesting, Record, Spec, TRACKING_DELAY, Unserved,
-    UnservedCall, Weight,
+    UnservedCall, Weight, Work,
 };
 use crate::lease;
 use crate::types::{Busy, Error, ErrorKind, Phase};
@@ -85,8 +85,8 @@ pub(crate) struct Acquisition<'a> {
     registered: bool,
     /// A hold has started, or an owner that has left may have changed the server. Errors then set `may_have_run`.
     changed_server: bool,
-    /// The call is a part of spawned work, so it continues while a closing client waits for that work.
-    is_spawned_work: bool,
+    /// The work that has made the call. The call continues while a closing client waits for that work.
+    work: Option<Arc<Work>>,
     /// The owner waits for the calls of a crowd, and not for a call of its own.
     is_delegate: bool,
     /// How many of the call's owners the server has rejected because of a tombstone.
@@ -125,7 +125,7 @@ impl<'a> Acquisition<'a> {
             started,
             registered: false,
             changed_server: false,
-            is_spawned_work: context.spawned.has_current_task(),
+            work: context.current_work(),
             is_delegate: pending.is_delegate(),
             tombstones: 0,
         };
@@ -162,10 +162,10 @@ impl<'a> Acquisition<'a> {
     fn register(&mut self, pending: PendingAcquire) -> Result<(), Error> {
         let mut table = self.context.table();
         // `close` advances the lifecycle and then cancels the pending owners. It would miss one that is added later.
-        if !table.lifecycle.admits(self.is_spawned_work) {
+        if !table.lifecycle.admits(self.work.is_some()) {
             return Err(self.closed_error());
         }
-        table.waitlist.insert(self.owner.count, pending, self.is_spawned_work);
+        table.waitlist.insert(self.owner.count, pending, self.work.is_some());
         self.registered = true;
         Ok(())
     }
@@ -448,7 +448,7 @@ impl<'a> Acquisition<'a> {
             .map_err(|_| self.error(BackendError::unexpected_reply("acquire")))?;
         // Only a numbered permit has a number.
         record.set_number(number);
-        record.is_from_spawned_work = self.is_spawned_work;
+        record.acquired_by.clone_from(&self.work);
         record.has_waited = self.is_blocked;
         // Logged before the hold is in the table. If a `tracing` subscriber panicked after that, the hold would have no
         // guard and be renewed indefinitely.
@@ -457,7 +457,7 @@ impl<'a> Acquisition<'a> {
         self.wait_span = None;
         let mut table = context.table();
         // `close` may have begun since the reply arrived. It ends only the holds that are in the table by then.
-        if !table.lifecycle.admits(self.is_spawned_work) {
+        if !table.lifecycle.admits(self.work.is_some()) {
             return Err(self.closed_error());
         }
         // A request that is in flight or has timed out could arrive after the release, and acquire the lock again.

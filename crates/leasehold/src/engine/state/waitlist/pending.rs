@@ -56,8 +56,8 @@ pub(crate) struct PendingAcquire {
     pub(super) crowd: Option<Arc<Crowd>>,
     /// What the call found when it joined the queue, which shows the load if it gives up.
     pub(super) joined: Option<Joined>,
-    /// The call is a part of spawned work, so it continues while a closing client waits for that work.
-    pub(super) is_spawned_work: bool,
+    /// The call is a part of work, so it continues while a closing client waits for that work.
+    pub(super) is_from_work: bool,
 }
 
 /// The queue at the time when a call joined it.
@@ -223,7 +223,7 @@ impl PendingAcquire {
             error: None,
             crowd: None,
             joined: None,
-            is_spawned_work: false,
+            is_from_work: false,
         }
     }
 
@@ -249,7 +249,7 @@ impl PendingAcquire {
             wants_busy: self.wants_busy,
             warns_of_long_wait: self.warns_of_long_wait,
             error: self.error.clone(),
-            is_spawned_work: self.is_spawned_work,
+            is_from_work: self.is_from_work,
             crowd: self.crowd.clone(),
             joined: self.joined,
             ..Self::new(self.spec.clone())
@@ -265,8 +265,8 @@ impl PendingAcquire {
         // The owner is still queued if its withdrawal has failed. `Known` becomes `Unknown`, because `wrote_nothing`
         // would otherwise cancel the release if the try finds the lock busy.
         let residue = if self.residue == ServerResidue::None { self.residue } else { ServerResidue::Unknown };
-        let Self { spec, is_spawned_work, former_owners, joined, warns_of_long_wait, .. } = self;
-        Self { residue, former_owners, warns_of_long_wait, joined, is_spawned_work, ..Self::new(spec) }
+        let Self { spec, is_from_work, former_owners, joined, warns_of_long_wait, .. } = self;
+        Self { residue, former_owners, warns_of_long_wait, joined, is_from_work, ..Self::new(spec) }
     }
 
     pub(crate) fn spec(&self) -> &Arc<Spec> {

@@ -20,8 +20,8 @@ use crate::backend::api::{AcquireReply, BackendError, Grant, Mode, Reply, Ticket
 use crate::base::{Keys, Kind, Moment, OwnerId, Rng};
 use crate::engine::state::cleanup_queue::{LeaveCause, ReleaseJob, ReleaseKind};
 use crate::engine::state::crowd::{Crowd, have_same_terms};
+use crate::engine::state::lifecycle::Lifecycle;
 use crate::engine::state::sighting::Sighting;
-use crate::engine::state::spawned::Lifecycle;
 use crate::engine::state::spec::Spec;
 use crate::lease::{self, EarlyStart, GrantSource, GrantedLease};
 use crate::types::Busy;
@@ -74,9 +74,9 @@ pub(crate) enum Requeue {
 
 /// Joining the queue.
 impl Waitlist {
-    pub(crate) fn insert(&mut self, owner: u64, mut pending: PendingAcquire, is_spawned_work: bool) {
+    pub(crate) fn insert(&mut self, owner: u64, mut pending: PendingAcquire, is_from_work: bool) {
         let is_waiter = pending.is_waiter();
-        pending.is_spawned_work = is_spawned_work;
+        pending.is_from_work = is_from_work;
         self.owners.insert(owner, Box::new(pending));
         if is_waiter {
             self.make_waiter(owner);
@@ -688,7 +688,7 @@ impl Waitlist {
         pending.joined = None;
         pending.wants_busy = call.wants_busy;
         pending.warns_of_long_wait = call.warns_of_long_wait;
-        pending.is_spawned_work = call.is_spawned_work;
+        pending.is_from_work = call.is_from_work;
         Some((win, std::mem::replace(&mut pending.spec, call.spec)))
     }
 }
@@ -723,8 +723,12 @@ impl Waitlist {
 
     /// Returns the owners that a client in this state must cancel.
     pub(crate) fn refused_by(&self, lifecycle: Lifecycle) -> Vec<u64> {
-        let refused = self.owners.iter().filter(|(_, pending)| !lifecycle.admits(pending.is_spawned_work));
+        let refused = self.owners.iter().filter(|(_, pending)| !lifecycle.admits(pending.is_from_work));
         refused.map(|(owner, _)| *owner).collect()
+    }
+
+    pub(crate) fn owners_with_keys(&self) -> Vec<(u64, Keys)> {
+        self.owners.iter().map(|(owner, pending)| (*owner, pending.spec.keys.clone())).collect()
     }
 
     pub(crate) fn locks(&self) -> &AwaitedLocks {

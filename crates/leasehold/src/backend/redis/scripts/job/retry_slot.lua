@@ -33,7 +33,8 @@ local function grant(record, number)
 end
 
 local failed = previous_attempt(records)
-if records.success or not is_requested(failed) then
+-- A hand-over has allowed another attempt already.
+if records.success or not is_requested(failed) or failed.is_handed_over then
   return records_reply(name, records, now)
 end
 for _, record in ipairs({records.attempts, records.job}) do

@@ -7,7 +7,8 @@
 -- An attempt is <time, us> <number> <owner> <ID> <slot> t<token> s<since, us> l<lease, ms>|<who>. Its time is that of
 -- its start, or of the failure that it reported. Before the bar it can also have r<delay, ms> if a retry is allowed, e1
 -- if it is the last attempt or e2 if it was asked to stop, and p1 if a loop started it. When a retry is granted, g<number>
--- replaces r and e; see job/retry_slot.lua.
+-- replaces r and e; see job/retry_slot.lua. An attempt that was handed over has g<number - 1> h1 in their place, which a
+-- client that ignores h reads as a retry that was granted after the previous attempt.
 --
 -- The record of a job also has these fields:
 --   success        the latest success
@@ -160,14 +161,20 @@ end
 local function parse_attempt(attempt)
   local time, number, owner, id, slot, metadata = string.match(attempt or '', '^(%d+) (%d+) (%S+) (%d+) (%S+) ([^|]*)')
   local granted_after = time and string.match(metadata, ' g(%d+)')
+  local is_handed_over = time and string.find(metadata, ' h1')
+  -- The number of attempts that the slot has used.
+  local count = time and tonumber(granted_after or number)
   return time and {
-    time = tonumber(time), number = tonumber(granted_after or number), owner = owner, id = id, slot = slot,
+    time = tonumber(time), number = is_handed_over and count + 1 or count, count = count,
+    owner = owner, id = id, slot = slot, is_handed_over = is_handed_over,
     is_last = string.find(metadata, ' e%d'), is_stopped = string.find(metadata, ' e2'),
     is_granted = granted_after, by_loop = string.find(metadata, ' p1'),
   } or nil
 end
 
--- Replaces the item r or e in an attempt's metadata with e2.
+-- Replaces the item r or e in an attempt's metadata with e2, or the items of a hand-over.
 local function mark_stopped(attempt)
-  return (string.gsub(attempt, '^(%d+ %d+ %S+ %d+ %S+ [^|]-) [re]%d+', '%1 e2'))
+  local head = '^(%d+ %d+ %S+ %d+ %S+ [^|]-)'
+  local marked = string.gsub(attempt, head .. ' [re]%d+', '%1 e2')
+  return (string.gsub(marked, head .. ' g%d+ h1', '%1 e2'))
 end

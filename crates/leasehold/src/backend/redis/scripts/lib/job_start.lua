@@ -25,7 +25,7 @@ end
 -- Makes a new attempt the running one in its records. `metadata` is that of the caller's hold.
 local function begin_attempt(request, records, metadata, stamp)
   local previous = previous_attempt(records)
-  local count = previous and previous.number or records.success and parse_success(records.success) or 0
+  local count = previous and previous.count or records.success and parse_success(records.success) or 0
   -- A forced attempt is retried only if it takes the place of a retry that was due anyway.
   local is_regular = not request.force or previous and not previous.is_last
   local may_retry = is_regular and count + 1 < tonumber(request.max_attempts)
