@@ -12,13 +12,6 @@ pub(crate) struct OwnerId {
     pub(crate) count: u64,
 }
 
-/// Returns the ID of a new client, given 16 random bytes.
-///
-/// The UUID must have version 8, because other clients may refuse to send a request to stop to any other holder.
-pub(crate) fn client_id(random: [u8; 16]) -> Uuid {
-    uuid::Builder::from_custom_bytes(random).into_uuid()
-}
-
 impl OwnerId {
     /// Returns the 16 bytes that identify this owner in a token: the client's UUID, with the counter added to its
     /// low half (wrapping). A store can keep them without a text column.

@@ -61,7 +61,7 @@ impl Process {
     /// tasks also prefer it where they have the choice.
     pub(in crate::simulation) fn environment(&self, has_foreground: bool) -> Environment {
         Environment {
-            client: crate::base::owner::client_id(self.world.rng().u128(..).to_le_bytes()),
+            client: uuid::Builder::from_random_bytes(self.world.rng().u128(..).to_le_bytes()).into_uuid(),
             background: Background::on(self.tasks.clone(), Clock::Virtual(self.clock.clone())),
             foreground: has_foreground.then(|| self.tasks.clone() as _),
             dialer: Arc::new(SimulatedDialer {

@@ -29,7 +29,7 @@ use crate::backend::redis::conn::fred_transport::FredDialer;
 use crate::backend::redis::conn::redial::Redial;
 use crate::backend::redis::conn::transport::Dialer;
 use crate::backend::redis::conn::{Connection, Endpoint, Link, Links, NodeConfig, Purpose};
-use crate::base::{Background, Executor, Moment, Rng, owner};
+use crate::base::{Background, Executor, Moment, Rng};
 use crate::types::AckPolicy;
 
 /// Everything that a client takes from the process in which it runs.
@@ -47,12 +47,7 @@ impl Environment {
         let foreground =
             Handle::try_current().ok().filter(|current| current.id() != background.runtime().id());
         let foreground = foreground.map(|runtime| Arc::new(runtime) as _);
-        Self {
-            client: owner::client_id(Uuid::new_v4().into_bytes()),
-            background,
-            foreground,
-            dialer: Arc::new(FredDialer),
-        }
+        Self { client: Uuid::new_v4(), background, foreground, dialer: Arc::new(FredDialer) }
     }
 }
 
