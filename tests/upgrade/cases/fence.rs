@@ -1,4 +1,4 @@
-//! Marks in Redis, which only the current library lets expire by default.
+//! Marks of fences in Redis.
 
 use super::{TIMEOUT, with_clients};
 

@@ -20,11 +20,9 @@ const IN_2020: u64 = 1_600_000_000_000_000;
 enum Method {
     Begin,
     Function,
-    /// The statement that `begin` sends in 0.14.0.
-    ReleasedBegin,
 }
 
-const CURRENT_METHODS: [Method; 2] = [Method::Begin, Method::Function];
+const METHODS: [Method; 2] = [Method::Begin, Method::Function];
 
 enum Open {
     Fenced(FencedTx<Postgres>),
@@ -45,10 +43,6 @@ fn fence() -> PgFence {
     PgFence::new("orders")
 }
 
-fn lock_key(token: &Token) -> String {
-    format!("hashtextextended('{}', 'fence_mark'::regclass::oid::bigint)", token.resource())
-}
-
 async fn open_at(pool: &PgPool, method: Method, isolation: Isolation, ours: &Token) -> Open {
     let level = match isolation {
         Isolation::RepeatableRead => "REPEATABLE READ",
@@ -58,11 +52,6 @@ async fn open_at(pool: &PgPool, method: Method, isolation: Isolation, ours: &Tok
     let check = match method {
         Method::Begin => return Open::Fenced(fence().isolation(isolation).begin(pool, ours).await.unwrap()),
         Method::Function => format!("SELECT fence_check('{ours}')"),
-        Method::ReleasedBegin => format!(
-            "SELECT seq, holder FROM fence_mark WHERE resource = '{}' AND pg_try_advisory_xact_lock_shared({}) FOR SHARE",
-            ours.resource(),
-            lock_key(ours)
-        ),
     };
     let mut tx = pool.begin_at(level).await;
     assert_eq!(raw_sql(AssertSqlSafe(check)).fetch_all(&mut *tx).await.unwrap().len(), 1);
@@ -112,9 +101,8 @@ async fn assert_claims_wait_for(last: Open, pool: &PgPool, ours: &Token, case: &
 }
 
 pub(super) async fn check_claim_waits(pool: &PgPool, isolation: Isolation) {
-    let methods = [Method::Begin, Method::Function, Method::ReleasedBegin];
-    for first_method in methods {
-        for second_method in methods {
+    for first_method in METHODS {
+        for second_method in METHODS {
             let ours = claim_new_resource(pool).await;
             let first = open(pool, first_method, &ours).await;
             let second = open_at(pool, second_method, isolation, &ours).await;
@@ -154,8 +142,7 @@ async fn shares_the_row_lock(pool: &PgPool, method: Method) -> bool {
 #[tokio::test]
 async fn overlapping_transactions_create_no_multixact() {
     let Some((pool, _database)) = databases::postgres().await else { return };
-    assert!(shares_the_row_lock(&pool, Method::ReleasedBegin).await);
-    for method in CURRENT_METHODS {
+    for method in METHODS {
         assert!(!shares_the_row_lock(&pool, method).await, "{method:?}");
     }
 }
@@ -168,7 +155,7 @@ async fn role_that_may_not_emit_messages_shares_the_row_lock() {
             SELECT 'REVOKE EXECUTE ON FUNCTION ' || string_agg(oid::regprocedure::text, ', ') || ' FROM PUBLIC'
             FROM pg_proc WHERE proname = 'pg_logical_emit_message'); END $$";
     let service = databases::connect_as_new_role(&admin, setup).await;
-    for method in CURRENT_METHODS {
+    for method in METHODS {
         assert!(shares_the_row_lock(&service, method).await, "{method:?}");
     }
 
@@ -239,7 +226,7 @@ async fn commit_without_writes_and_without_the_row_lock_flushes_the_claim() {
     let Some((pool, _database)) = databases::dedicated_postgres().await else { return };
     // `SuspendedWalWriter` updates this row.
     raw_sql("INSERT INTO register (name, value) VALUES ('1', 0)").execute(&pool).await.unwrap();
-    for method in CURRENT_METHODS {
+    for method in METHODS {
         let suspended = SuspendedWalWriter::new(&pool).await;
         let ours = claim_new_resource(&pool).await;
         let first = open(&pool, method, &ours).await;
