@@ -204,8 +204,13 @@ impl Client {
     ///
     /// See [`lock`](Self::lock).
     pub fn election(&self, name: &str) -> Result<Election, Error> {
-        // A longer lease would delay the takeover after a leader's crash.
-        self.lock(name).map(|lock| Election { lock: lock.with(|spec| spec.lease_may_grow = false) })
+        let lock = self.lock(name)?.with(|spec| {
+            // Only the default lease may grow.
+            spec.has_default_election_lease = spec.lease_may_grow;
+            // A longer lease would delay the takeover after a leader's crash.
+            spec.lease_may_grow = false;
+        });
+        Ok(Election { lock })
     }
 
     /// Returns a handle to several locks that are held together or not at all, listed in any order. Sends nothing.

@@ -169,8 +169,12 @@ impl Lock {
 
     fn with_lease(self, lease: Duration, kind: LeaseKind) -> Result<Self, Error> {
         limits::check("the lease", lease, limits::LEASES).map_err(|message| self.invalid(message))?;
-        Ok(self
-            .with(|spec| (spec.uncapped_lease, spec.lease_kind, spec.lease_may_grow) = (lease, kind, false)))
+        Ok(self.with(|spec| {
+            spec.uncapped_lease = lease;
+            spec.lease_kind = kind;
+            spec.lease_may_grow = false;
+            spec.has_default_election_lease = false;
+        }))
     }
 
     /// Keeps the lock reserved until `minimum` after its acquisition, even if it is released earlier.

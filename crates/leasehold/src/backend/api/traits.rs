@@ -146,7 +146,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn status(&self, keys: &Keys) -> ShardStatus;
 
     /// Receives the lease of a hold that will be renewed, to warn if a failover would outlast it.
-    fn note_renewed_lease(&self, _lease: Duration, _may_grow: bool) {}
+    fn note_renewed_lease(&self, _keys: &Keys, _lease: Duration, _may_grow: bool) {}
 
     /// Returns `true` if the lock's server can fail over, and that may take too long for the default lease.
     fn needs_grown_lease(&self, _keys: &Keys) -> bool {

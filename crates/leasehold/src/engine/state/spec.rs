@@ -23,6 +23,8 @@ pub(crate) struct Spec {
     pub(crate) uncapped_lease: Duration,
     /// The lease is the default, and grows if a failover would outlast it.
     pub(crate) lease_may_grow: bool,
+    /// The lease is the default of an election. It is short on purpose, so the client does not warn about it.
+    pub(crate) has_default_election_lease: bool,
     /// The lease after it has grown, which `cap_lease` also derives.
     pub(crate) grown_lease: Duration,
     /// Whether the lease is renewed while the guard exists, or ends after a fixed time.
@@ -59,6 +61,7 @@ impl Spec {
             lease,
             uncapped_lease: lease,
             lease_may_grow: false,
+            has_default_election_lease: false,
             grown_lease: GROWN_LEASE,
             lease_kind: LeaseKind::Renewed,
             max_hold: None,

@@ -235,11 +235,11 @@ impl Backend for Router {
         map.owner(keys).and_then(|shard| Some(shard.opened()?.status(keys))).unwrap_or_default()
     }
 
-    fn note_renewed_lease(&self, lease: Duration, may_grow: bool) {
+    fn note_renewed_lease(&self, keys: &Keys, lease: Duration, may_grow: bool) {
         if may_grow && !self.routes.connector.config.redisson {
-            self.routes.detection.note_growing_lease();
+            self.routes.detection.note_growing_lease(keys);
         } else {
-            self.routes.detection.note_lease(lease);
+            self.routes.detection.note_lease(keys, lease);
         }
     }
 

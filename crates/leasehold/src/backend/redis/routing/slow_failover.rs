@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 use tracing::warn;
 
+use super::detection::UsedLease;
 use super::map::Routes;
 use crate::backend::api::BackendError;
 use crate::backend::redis::codec::cluster::field;
@@ -21,12 +22,17 @@ pub(super) fn warn_of_short_lease(routes: &Routes, replicas: impl FnOnce() -> Op
     let config = &routes.connector.config;
     let needed = config.held_by.lease(LOST_REPLICA_PAUSE);
     if config.ack == AckPolicy::Counted
-        && let Some(lease) = routes.detection.shortest_lease().filter(|lease| *lease < needed)
+        && let Some(UsedLease { keys, lease }) = routes.detection.shortest_lease()
+        && lease < needed
         && replicas().is_some_and(|count| count > 0)
         && !routes.detection.has_warned_of_short_lease.swap(true, Ordering::Relaxed)
     {
         let advice = config.held_by.advice(needed);
-        warn!(?lease, "this lease is so short that the failure of a replica can end its holds; use {advice}");
+        warn!(
+            lock = keys.name(),
+            ?lease,
+            "this lease is so short that the failure of a replica can end its holds; use {advice}",
+        );
     }
 }
 
@@ -42,9 +48,10 @@ pub(super) async fn warn_if_slow(routes: &Routes) {
     }
     let held_by = config.held_by;
     let conflict = routes.detection.conflict(held_by, |timeout| outage(routes, timeout));
-    let Some((lease, timeout)) = conflict.await else { return };
+    let Some((UsedLease { keys, lease }, timeout)) = conflict.await else { return };
     let advice = held_by.advice(held_by.lease(outage(routes, timeout)));
     warn!(
+        lock = keys.name(),
         ?lease,
         "a failover takes too long for this lease, so a crash of the primary can end its holds: {setting} is {}; \
          lower it, or use {advice}",

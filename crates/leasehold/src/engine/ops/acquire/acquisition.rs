@@ -106,8 +106,11 @@ impl<'a> Acquisition<'a> {
     ) -> Result<Self, Error> {
         context.ensure_not_forked()?;
         // The backend warns if a failover would outlast this lease. If `max_hold` has capped it, a longer one cannot help.
-        if spec.lease_kind == lease::LeaseKind::Renewed && spec.lease == spec.uncapped_lease {
-            context.backend.note_renewed_lease(spec.lease, spec.lease_may_grow);
+        if spec.lease_kind == lease::LeaseKind::Renewed
+            && spec.lease == spec.uncapped_lease
+            && !spec.has_default_election_lease
+        {
+            context.backend.note_renewed_lease(&spec.keys, spec.lease, spec.lease_may_grow);
         }
         let started = context.now();
         context.release_delays.lock().note_call(&spec.keys, started);

@@ -122,5 +122,53 @@ fn the_client_warns_if_even_the_grown_lease_is_too_short() {
         let _guard = hold(&unused_lock(&f).await).await;
         sleep(SECOND).await;
         assert_eq!((logged(WARNING), logged("a lease of at least 94 s")), (1, 1));
+        assert_eq!(logged_for(NAME, GROWN), 1);
+    });
+}
+
+#[test]
+fn the_default_lease_of_an_election_causes_no_warning() {
+    Fixture::run(Sentinel, async |mut f| {
+        f.deployment.set_detection(SECOND * 45);
+        let client = f.connect(f.builder()).await;
+        let _leadership = client.election("leader").unwrap().campaign("me").await.unwrap();
+        sleep(LEASE).await;
+        assert_eq!(logged(WARNING), 0);
+
+        let _guard = hold(&client.lock(NAME).unwrap().renewed(LEASE).unwrap()).await;
+        sleep(SECOND).await;
+        assert_eq!((logged(WARNING), logged_for(NAME, LEASE)), (1, 1));
+    });
+}
+
+#[test]
+fn the_client_warns_of_a_lease_that_was_chosen_for_an_election() {
+    for is_set_on_client in [false, true] {
+        Fixture::run(Sentinel, async |mut f| {
+            f.deployment.set_detection(DOWN_AFTER);
+            let election = if is_set_on_client {
+                f.connect(f.builder().lease(LEASE)).await.election("leader").unwrap()
+            } else {
+                f.connect(f.builder()).await.election("leader").unwrap().renewed(LEASE).unwrap()
+            };
+            let _leadership = election.campaign("me").await.unwrap();
+            sleep(SECOND).await;
+            assert_eq!((logged(WARNING), logged_for("leader", LEASE)), (1, 1));
+        });
+    }
+}
+
+#[test]
+fn the_warning_names_the_lock_whose_lease_is_too_short() {
+    Fixture::run(Sentinel, async |mut f| {
+        f.deployment.set_detection(DOWN_AFTER);
+        let client = f.connect(f.builder()).await;
+        let _guards = (
+            hold(&client.lock("default").unwrap()).await,
+            hold(&client.lock("long").unwrap().renewed(LEASE * 4).unwrap()).await,
+            hold(&client.lock("short").unwrap().renewed(LEASE).unwrap()).await,
+        );
+        sleep(SECOND).await;
+        assert_eq!((logged(WARNING), logged_for("short", LEASE)), (1, 1));
     });
 }

@@ -43,6 +43,17 @@ fn the_client_warns_once_of_a_shorter_lease_if_there_are_replicas() {
 }
 
 #[test]
+fn the_warning_about_a_replica_names_the_lock_with_the_short_lease() {
+    Fixture::run(OneAddress, async |f| {
+        let client = f.connect(f.builder()).await;
+        let _guard = hold(&client.lock("default").unwrap()).await;
+        release(hold(&client.lock("short").unwrap().renewed(SECOND * 5).unwrap()).await).await;
+        sleep(LEASE).await;
+        assert_eq!((logged("lease is so short"), logged_for("short", SECOND * 5)), (1, 1));
+    });
+}
+
+#[test]
 fn a_lost_replica_puts_no_hold_with_the_default_lease_at_risk() {
     Fixture::run(Sentinel, async |f| {
         let guard = hold(&f.lock(LEASE).await).await;

@@ -87,6 +87,11 @@ fn logged(text: &str) -> usize {
     Trace::current().count(text)
 }
 
+/// Returns the number of lines that name `lock` and its `lease`.
+fn logged_for(lock: &str, lease: Duration) -> usize {
+    logged(&format!("lock={lock:?} lease={lease:?}"))
+}
+
 fn delay_replica(f: &Fixture, delay: Duration) {
     f.world.network().machines[1].replication_delay = delay;
 }
