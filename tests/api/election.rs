@@ -112,6 +112,7 @@ async fn a_value_that_could_not_be_set_is_published_later() {
 async fn work_keeps_its_captured_state_across_limited_terms() {
     let election = leasehold::memory::Store::new().client().election("a").unwrap();
     let election = election.max_hold(Duration::from_secs(60)).unwrap();
+    let (send_terms, mut sent_terms) = mpsc::unbounded_channel();
     // Spawning shows that the future is `Send`.
     let leader = tokio::spawn(async move {
         let mut terms = Vec::new();
@@ -120,11 +121,12 @@ async fn work_keeps_its_captured_state_across_limited_terms() {
             while terms.len() < 3 {
                 std::future::pending::<()>().await;
             }
-            std::mem::take(&mut terms)
+            send_terms.send(std::mem::take(&mut terms))
         };
-        election.run_mut("me", work).await.unwrap().into_output().unwrap()
+        election.run_mut("me", work).await.unwrap();
     });
-    let terms = leader.await.unwrap();
+    leader.await.unwrap();
+    let terms = sent_terms.recv().await.unwrap();
     assert!(terms.len() == 3 && terms.is_sorted_by(|a, b| a < b), "{terms:?}");
 }
 
@@ -250,9 +252,10 @@ async fn run_campaigns_again_after_each_loss() {
         let work = |held: leasehold::Held| {
             calls += 1;
             started.send(held.token().sequence()).unwrap();
-            async move { if calls < 3 { std::future::pending().await } else { calls } }
+            async move { if calls < 3 { std::future::pending().await } else { anyhow::Ok(()) } }
         };
-        candidate.run("me", work).await.unwrap()
+        candidate.run("me", work).await.unwrap();
+        calls
     });
     let mut previous = 0;
     for _ in 0..2 {
@@ -263,8 +266,7 @@ async fn run_campaigns_again_after_each_loss() {
             leasehold::Evicted::Freed
         );
     }
-    let done = within("the work", SOON, running).await.unwrap();
-    assert_eq!((done.output, done.release.unwrap()), (3, Outcome::Released));
+    assert_eq!(within("the work", SOON, running).await.unwrap(), 3);
     assert!(lock.inspect().await.unwrap().is_free());
 }
 

@@ -16,7 +16,7 @@ async fn each_call_of_a_stored_handle_gets_the_whole_limit() -> Result<(), Error
     for error in [
         lock.acquire().await.unwrap_err(),
         lock.wait_until_free().await.unwrap_err(),
-        client.election("a")?.max_wait(ms(2_000)).run("me", async |_| ()).await.unwrap_err(),
+        client.election("a")?.max_wait(ms(2_000)).run("me", async |_| io::Result::Ok(())).await.unwrap_err(),
     ] {
         assert_eq!((error.kind(), error.lock(), error.is_temporary()), (ErrorKind::Busy, Some("a"), false));
         assert_eq!(io::Error::from(error).kind(), io::ErrorKind::ResourceBusy);

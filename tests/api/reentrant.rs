@@ -83,9 +83,6 @@ async fn results_of_every_method(client: &Client) -> Vec<(&'static str, bool)> {
     check!(Lock, all.run_spawned);
     check!(All, all.acquire().await.unwrap().run);
     check!(All, all.acquire().await.unwrap().run_spawned);
-    results.push(("Election::run", election.run("", |_| nested(Kind::Lock)).await.unwrap().output));
-    let term = election.run_mut("", async |_| nested(Kind::Lock).await);
-    results.push(("Election::run_mut", Box::pin(term).await.unwrap().output));
 
     let result = Cell::new(None);
     let shutdown = CancellationToken::new();
@@ -93,11 +90,15 @@ async fn results_of_every_method(client: &Client) -> Vec<(&'static str, bool)> {
         result.set(Some(nested(Kind::Lock).await));
         anyhow::Ok(())
     };
+    Box::pin(election.run("", |_| job())).await.unwrap();
+    results.push(("Election::run", result.take().unwrap()));
+    Box::pin(election.run_mut("", async |_| job().await)).await.unwrap();
+    results.push(("Election::run_mut", result.take().unwrap()));
     drop(
         Box::pin(lock.once(&Slot::named("today", leasehold_tests::WEEK).unwrap(), |_| job())).await.unwrap(),
     );
     results.push(("once", result.take().unwrap()));
-    let scheduled = lock.scheduler(every_second()).unwrap().run(shutdown.cancelled(), |_, _| {
+    let scheduled = lock.scheduler(every_second()).unwrap().until(shutdown.clone()).run(|_, _| {
         shutdown.cancel();
         job()
     });
@@ -145,7 +146,6 @@ async fn every_blocking_method_lets_its_work_reenter() {
         assert_eq!(all.acquire().unwrap().run(|_| nested()).output, 2);
         assert_eq!(schema.run_writing(|_| schema.no_wait().read().unwrap().hold_count()).unwrap().output, 2);
         assert_eq!(schema.run_reading(|_| schema.read().unwrap().hold_count()).unwrap().output, 2);
-        assert_eq!(client.election("a").unwrap().run("", |_| nested()).unwrap().output, 2);
 
         let mut counts = Vec::new();
         let shutdown = CancellationToken::new();
@@ -153,13 +153,14 @@ async fn every_blocking_method_lets_its_work_reenter() {
             counts.push(lock.no_wait().run(|held| held.hold_count())?.output);
             anyhow::Ok(())
         };
+        client.election("a").unwrap().run("", |_| job()).unwrap();
         drop(lock.once(&Slot::named("today", leasehold_tests::WEEK).unwrap(), |_| job()).unwrap());
-        let scheduled = lock.scheduler(every_second()).unwrap().run(&shutdown, |_, _| {
+        let scheduled = lock.scheduler(every_second()).unwrap().until(shutdown.clone()).run(|_, _| {
             shutdown.cancel();
             job()
         });
         scheduled.unwrap();
-        assert_eq!(counts, [2, 2]);
+        assert_eq!(counts, [2, 2, 2]);
     };
     within("the calls", TIMEOUT, tokio::task::spawn_blocking(calls)).await.unwrap();
 }
@@ -259,9 +260,15 @@ async fn a_nested_call_that_would_deadlock_is_invalid() {
     let election = client.election("b").unwrap();
     let schema = client.rw_lock("c").unwrap();
     let errors = async {
+        let campaign_error = Cell::new(None);
+        let campaign = async |_| {
+            campaign_error.set(election.campaign("").await.err());
+            anyhow::Ok(())
+        };
+        election.run("", campaign).await.unwrap();
         [
             lock.run(|_| lock.wait_until_free()).await.unwrap().output.unwrap_err(),
-            election.run("", |_| election.campaign("")).await.unwrap().output.unwrap_err(),
+            campaign_error.take().unwrap(),
             schema.run_reading(|_| schema.write()).await.unwrap().output.unwrap_err(),
         ]
     };

@@ -98,6 +98,7 @@ async fn asked_leader_steps_down_and_campaigns_behind_the_others() {
                 } else {
                     pending::<()>().await;
                 }
+                anyhow::Ok(())
             };
             election.run("one", lead).await
         });

@@ -55,7 +55,7 @@ async fn the_failure_of_a_scheduled_job_includes_its_causes() {
         stop.cancel();
         Err(anyhow::anyhow!("disk full").context("writing the report"))
     };
-    scheduler.run_mut(stop.cancelled(), work).await.unwrap();
+    scheduler.until(stop.clone()).run_mut(work).await.unwrap();
     let job = lock.job_status().await.unwrap().unwrap();
     assert_eq!((runs, job.last_failure().unwrap().error()), (1, Some("writing the report: disk full")));
 }

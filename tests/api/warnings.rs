@@ -40,7 +40,6 @@ async fn async_api(client: &Client, slot: &Slot, open: &OpenSlot, seen: &Seen) -
         lock.force_release(seen).await?;
         client.all(["a"])?.run(async |_| ()).await?;
         client.semaphore("a", 1)?.no_wait().run(job).await?;
-        election.run("a", job).await?;
         election.no_wait().campaign("a").await?;
         guard.try_upgrade().await?;
         latch.try_close(1).await?;
@@ -77,7 +76,6 @@ fn blocking_api(
         lock.force_release(seen)?;
         client.all(["a"])?.run(|_| ())?;
         client.semaphore("a", 1)?.no_wait().run(job)?;
-        election.run("a", job)?;
         election.no_wait().campaign("a")?;
         guard.try_upgrade()?;
         latch.try_close(1)?;

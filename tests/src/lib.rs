@@ -25,7 +25,7 @@ pub mod topology;
 use std::time::Duration;
 
 use leasehold::memory::Store;
-use leasehold::{Busy, Client, ClientBuilder, Error, ErrorKind, Guard, Lock};
+use leasehold::{Busy, CancellationToken, Client, ClientBuilder, Error, ErrorKind, Guard, Lock};
 use leasehold_testkit::{Conn, Detour, Relay, Server, eventually};
 use tokio::runtime::{Builder, Runtime};
 
@@ -39,6 +39,18 @@ pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
 #[must_use]
 pub const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
+}
+
+/// Returns a token that a spawned task cancels after `delay`.
+#[must_use]
+pub fn cancelled_after(delay: Duration) -> CancellationToken {
+    let token = CancellationToken::new();
+    let cancelled = token.clone();
+    tokio::spawn(async move {
+        tokio::time::sleep(delay).await;
+        cancelled.cancel();
+    });
+    token
 }
 
 /// Creates a single-threaded runtime with I/O and timers.

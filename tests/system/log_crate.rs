@@ -69,7 +69,7 @@ async fn fail_twice(kind: &str) {
         }
         Err("no printer")
     };
-    scheduler.run_mut(shutdown.cancelled(), work).await.unwrap();
+    scheduler.until(shutdown.clone()).run_mut(work).await.unwrap();
     assert_eq!(LOGGER.contains("no printer"), kind == "logger");
 }
 

@@ -20,6 +20,7 @@ mod runtimes;
 mod scheduler_errors;
 mod sentinel;
 mod shifted_replies;
+mod shutdown;
 mod smoke;
 mod spans;
 mod stored;

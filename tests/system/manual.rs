@@ -101,7 +101,7 @@ fn every_program_that_shuts_down_handles_term() {
             count += 1;
         }
     }
-    assert!(count >= 4, "only {count} programs were found");
+    assert!(count >= 3, "only {count} programs were found");
 }
 
 /// Closes the client while spawned work makes 20 calls under a semaphore of 5. Returns how many of them finish.

@@ -1,6 +1,5 @@
 //! The errors that end a scheduler's loop.
 
-use std::future::pending;
 use std::time::Duration;
 
 use leasehold::memory::Store;
@@ -37,10 +36,9 @@ impl Loop {
     /// Runs the loop until it fails. Returns its error, and the log of the thread that has run it.
     async fn run_to_error(self, client: Client) -> (Error, Log) {
         let log = Log::capture();
-        let shutdown = pending::<()>();
         let result = match self {
-            Self::Run => scheduler(&client).run(shutdown, async |_, _| anyhow::Ok(())).await,
-            Self::RunMut => scheduler(&client).run_mut(shutdown, async |_, _| anyhow::Ok(())).await,
+            Self::Run => scheduler(&client).run(async |_, _| anyhow::Ok(())).await,
+            Self::RunMut => scheduler(&client).run_mut(async |_, _| anyhow::Ok(())).await,
             Self::Blocking => {
                 return tokio::task::spawn_blocking(|| run_blocking_to_error(client)).await.unwrap();
             }
@@ -52,7 +50,7 @@ impl Loop {
 fn run_blocking_to_error(client: Client) -> (Error, Log) {
     let log = Log::capture();
     let scheduler = blocking::Client::from(client).lock("report").unwrap().scheduler(every_second()).unwrap();
-    (scheduler.run(&CancellationToken::new(), |_, _| anyhow::Ok(())).unwrap_err(), log)
+    (scheduler.run(|_, _| anyhow::Ok(())).unwrap_err(), log)
 }
 
 #[tokio::test]
@@ -77,7 +75,6 @@ async fn a_loop_of_a_closed_client_logs_no_error() {
     }
 }
 
-/// Checks the advice for several jobs in "Beside a web server".
 #[tokio::test]
 async fn a_loop_that_fails_shuts_the_others_down_after_their_runs() {
     let server = Server::dedicated().await;
@@ -96,7 +93,7 @@ async fn a_loop_that_fails_shuts_the_others_down_after_their_runs() {
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 anyhow::Ok(())
             };
-            let result = scheduler.run(shutdown.cancelled(), work).await;
+            let result = scheduler.until(shutdown.clone()).run(work).await;
             shutdown.cancel();
             result.map_err(|error| error.kind())
         });

@@ -11,7 +11,7 @@ use std::{io, thread};
 use futures_util::FutureExt as _;
 use leasehold::memory::Store;
 use leasehold::{Held, Schedule, Slot, blocking};
-use leasehold_tests::{Limited, current_thread_runtime, own_process};
+use leasehold_tests::{Limited, cancelled_after, current_thread_runtime, own_process};
 use tokio::time::{sleep, timeout};
 use tracing::subscriber::DefaultGuard;
 use tracing::{Instrument as _, Level, info, info_span};
@@ -93,11 +93,11 @@ async fn the_logs_of_work_carry_the_lock_and_the_token() -> anyhow::Result<()> {
     log.assert_work_in_span("read");
     client.lock("once")?.once(&Slot::named("today", leasehold_tests::WEEK)?, work).await?.into_result()?;
     log.assert_work_in_span("once");
-    client.election("leader")?.run("me", work).await?.into_result()?;
+    client.election("leader")?.run("me", work).await?;
     log.assert_work_in_span("leader");
     let scheduler = client.lock("cron")?.scheduler(Slot::cron(Schedule::new("@daily", "UTC")?))?;
     let stop = leasehold::CancellationToken::new();
-    scheduler.run(stop.cancelled(), async |held, _| work(held).await.inspect(|()| stop.cancel())).await?;
+    scheduler.until(stop.clone()).run(async |held, _| work(held).await.inspect(|()| stop.cancel())).await?;
     log.assert_work_in_span("cron");
 
     let both = client.all(["b", "a"])?;
@@ -134,7 +134,7 @@ fn the_logs_of_blocking_work_carry_the_lock_and_the_token() -> anyhow::Result<()
     log.assert_work_in_span("run");
     client.lock("once")?.once(&Slot::named("today", leasehold_tests::WEEK)?, work)?.into_result()?;
     log.assert_work_in_span("once");
-    client.election("leader")?.run("me", work)?.into_result()?;
+    client.election("leader")?.run("me", work)?;
     log.assert_work_in_span("leader");
     Ok(())
 }
@@ -179,7 +179,7 @@ async fn candidates_and_schedulers_wait_without_a_span() -> anyhow::Result<()> {
     let election = store.client().election("a")?;
     tokio::spawn(async move { election.campaign("me").await });
     let scheduler = store.client().lock("a")?.scheduler(Slot::cron(Schedule::new("* * * * *", "UTC")?))?;
-    tokio::spawn(scheduler.run(std::future::pending::<()>(), |held, _| work(held)));
+    tokio::spawn(scheduler.run(|held, _| work(held)));
     sleep(SECOND * 90).await;
     assert_eq!(store.waiters("a"), 2);
     let log = log.take();
@@ -219,7 +219,13 @@ async fn a_subscriber_for_errors_gets_one_line_for_three_failed_attempts() -> an
     let (log, _capture) = Log::capture(Level::ERROR, FmtSpan::NONE);
     let slot = Slot::cron(Schedule::new("@hourly", "UTC")?).attempts(3)?.retry_after(SECOND * 60)?;
     let fail = async |_, _| Err(anyhow::anyhow!("disk full").context("no report"));
-    Store::new().client().lock("a")?.scheduler(slot)?.run(sleep(SECOND * 5_400), fail).await?;
+    Store::new()
+        .client()
+        .lock("a")?
+        .scheduler(slot)?
+        .until(cancelled_after(SECOND * 5_400))
+        .run(fail)
+        .await?;
     assert_eq!(
         log.take(),
         "attempt 3 of a for 2026-01-01T01:00:00Z failed: \"no report: disk full\" lock=\"a\"\n"

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use leasehold::memory::Store;
 use leasehold::{Client, Schedule, Slot};
+use leasehold_tests::cancelled_after;
 use tokio::time::{sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -23,7 +24,7 @@ async fn last_success_names_the_slot_only_if_the_jobs_assertion_holds() {
             assert!(holds);
             Ok::<_, String>(())
         };
-        scheduler.run(sleep(SECOND * 3_600), job).await.unwrap();
+        scheduler.until(cancelled_after(SECOND * 3_600)).run(job).await.unwrap();
         let slot = lock.last_success().await.unwrap().and_then(|success| success.slot_name());
         assert_eq!(slot.as_deref(), expected);
     }
@@ -32,7 +33,10 @@ async fn last_success_names_the_slot_only_if_the_jobs_assertion_holds() {
 #[tokio::test(start_paused = true)]
 async fn a_timeout_ends_an_election_whose_work_keeps_panicking() {
     let election = Store::new().client().election("leader").unwrap();
-    let run = election.run("me", async |held| assert!(!held.is_held()));
+    let run = election.run("me", async |held| {
+        assert!(!held.is_held());
+        anyhow::Ok(())
+    });
     timeout(SECOND * 10, run).await.unwrap_err();
 }
 
@@ -40,8 +44,11 @@ async fn a_timeout_ends_an_election_whose_work_keeps_panicking() {
 async fn test_leader(false_terms: u32) {
     let election = Store::new().client().election("leader").unwrap();
     let calls = AtomicU32::new(0);
-    let run = election.run("me", async |_| assert!(calls.fetch_add(1, SeqCst) >= false_terms));
-    timeout(SECOND * 60, run).await.unwrap().unwrap().into_output().unwrap();
+    let run = election.run("me", async |_| {
+        assert!(calls.fetch_add(1, SeqCst) >= false_terms);
+        anyhow::Ok(())
+    });
+    timeout(SECOND * 60, run).await.unwrap().unwrap();
     assert_eq!(calls.load(SeqCst), 1, "the work was repeated");
 }
 

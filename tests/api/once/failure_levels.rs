@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use leasehold::memory::Store;
 use leasehold::{Client, Held, Schedule, Slot};
+use leasehold_tests::cancelled_after;
 use leasehold_tests::log::Log;
 use tokio::time::sleep;
 
@@ -21,8 +22,7 @@ async fn levels(attempts: u32, work: impl AsyncFn(Client, Held)) -> [usize; 2] {
         work(client.clone(), held).await;
         Err("no mail")
     };
-    // The loop fails if the work closes the client.
-    let _ = Box::pin(scheduler.run_mut(sleep(MINUTE * 119), fail)).await;
+    Box::pin(scheduler.until(cancelled_after(MINUTE * 119)).run_mut(fail)).await.unwrap();
     [log.warnings(), log.errors()]
         .map(|lines| lines.iter().filter(|line| line.starts_with("message=attempt")).count())
 }
@@ -48,10 +48,10 @@ async fn an_operators_stop_is_a_warning() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_closed_client_is_a_warning() {
+async fn a_run_that_closing_drops_is_an_error() {
     let close = async |client: Client, _| {
         tokio::spawn(async move { client.close_within(MINUTE).await });
         pending::<()>().await;
     };
-    assert_eq!(levels(1, close).await, [1, 0]);
+    assert_eq!(levels(1, close).await, [0, 1]);
 }

@@ -1,6 +1,5 @@
 //! The schedule loop. Most tests use the in-memory store in paused time, whose clock starts at 2026-01-01T00:00:00Z.
 
-use std::future::pending;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -9,7 +8,7 @@ use leasehold::{CancellationToken, Client, Error, ErrorKind, Scheduler, Slot, Sl
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::log::Log;
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{client, test_size};
+use leasehold_tests::{cancelled_after, client, test_size};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
@@ -29,7 +28,7 @@ impl Runs {
     fn replica(&self, scheduler: Scheduler, duration: Duration, failures: u32) -> Replica {
         let runs = self.clone();
         let shutdown = CancellationToken::new();
-        let task = tokio::spawn(scheduler.run(shutdown.clone().cancelled_owned(), move |_, attempt| {
+        let task = tokio::spawn(scheduler.until(shutdown.clone()).run(move |_, attempt| {
             runs.0.lock().unwrap().push((attempt.clone(), Instant::now()));
             async move {
                 sleep(duration).await;
@@ -326,7 +325,7 @@ async fn an_idle_loop_sends_nothing_and_starts_on_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn invalid_loops_and_a_closed_client_are_errors() {
+async fn invalid_loops_are_errors() {
     let client = Store::new().client();
     let lock = client.lock("report").unwrap();
     for result in [
@@ -336,11 +335,6 @@ async fn invalid_loops_and_a_closed_client_are_errors() {
     ] {
         assert_eq!(result.unwrap_err().kind(), ErrorKind::Invalid);
     }
-    let running =
-        tokio::spawn(scheduler(&client, &hourly()).run(pending::<()>(), async |_, _| Ok::<_, String>(())));
-    sleep(MINUTE).await;
-    client.close_within(MINUTE).await;
-    assert_eq!(running.await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
 }
 
 #[tokio::test(start_paused = true)]
@@ -348,14 +342,9 @@ async fn shutdown_reaches_the_work_of_a_spawned_loop_with_any_usual_error_type()
     macro_rules! check {
         ($run:ident, $error:expr) => {
             let client = Store::new().client();
-            let token = CancellationToken::new();
-            let scheduler = scheduler(&client, &hourly());
-            let cancel = token.clone();
+            let token = cancelled_after(MINUTE * 31);
+            let scheduler = scheduler(&client, &hourly()).until(token.clone());
             let task = tokio::spawn(async move {
-                let shutdown = async move {
-                    sleep(MINUTE * 31).await;
-                    cancel.cancel();
-                };
                 let work = move |_, _| {
                     let token = token.clone();
                     async move {
@@ -363,7 +352,7 @@ async fn shutdown_reaches_the_work_of_a_spawned_loop_with_any_usual_error_type()
                         Err($error)
                     }
                 };
-                scheduler.$run(shutdown, work).await
+                scheduler.$run(work).await
             });
             within("the shutdown", MINUTE * 32, task).await.unwrap().unwrap();
             let job = status(&client.lock("report").unwrap()).await;

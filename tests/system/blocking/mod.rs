@@ -1,5 +1,6 @@
 //! The blocking API. The tests use a runtime only to control their servers.
 
+mod closing;
 mod fork;
 
 use std::cell::Cell;
@@ -308,16 +309,17 @@ fn an_election_is_observed_and_run_again_after_a_loss() {
     assert_eq!(leadership.resign().unwrap(), Outcome::Released);
 
     let mut calls = 0;
-    let done = election.run("two", |held| {
+    let result = election.run("two", |held| {
         calls += 1;
         assert_eq!(election.leader().unwrap().unwrap().value(), "two");
         if calls == 1 {
             assert_eq!(lock.force_release(&lock.inspect().unwrap()).unwrap(), leasehold::Evicted::Freed);
             assert!(held.confirm().is_err());
         }
-        calls
+        anyhow::Ok(())
     });
-    assert_eq!(done.unwrap().output, 2);
+    result.unwrap();
+    assert_eq!(calls, 2);
     assert!(election.leader().unwrap().is_none());
 }
 
@@ -336,7 +338,7 @@ fn a_scheduler_repeats_a_failure_and_finishes_its_run_at_shutdown() {
         shutdown.cancel();
         Ok(())
     };
-    lock.scheduler(slot).unwrap().run(&shutdown, work).unwrap();
+    lock.scheduler(slot).unwrap().until(shutdown.clone()).run(work).unwrap();
     let job = lock.job_status().unwrap().unwrap();
     assert_eq!(
         (job.last_success().unwrap().attempt(), job.last_failure().unwrap().error()),

@@ -155,7 +155,7 @@ async fn a_leader_and_its_standbys_are_healthy() {
     let [leader, standby, direct] =
         ["1", "2", "3"].map(|label| service.instance(label).election("a").unwrap());
     for election in [leader, standby] {
-        spawn(async move { election.run("me", |_| pending::<()>()).await });
+        spawn(async move { election.run("me", |_| pending::<io::Result<()>>()).await });
     }
     spawn(async move { direct.campaign("me").await });
     service.assert_healthy().await;
@@ -168,7 +168,7 @@ async fn an_hourly_job_of_twenty_minutes_is_healthy() {
     let mut service = Service::start();
     for label in ["web-1", "web-2"] {
         let hourly = Slot::cron(Schedule::new("@hourly", "UTC").unwrap());
-        spawn(service.lock(label).scheduler(hourly).unwrap().run(pending::<()>(), async |_, _| {
+        spawn(service.lock(label).scheduler(hourly).unwrap().run(async |_, _| {
             sleep(MINUTE * 20).await;
             io::Result::Ok(())
         }));

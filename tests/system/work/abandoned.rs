@@ -12,7 +12,7 @@ use leasehold::memory::Store;
 use leasehold::{CancellationToken, Client, Held, Schedule, Slot};
 use leasehold_testkit::Server;
 use leasehold_tests::log::Log;
-use leasehold_tests::{client, ms};
+use leasehold_tests::{cancelled_after, client, ms};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -46,7 +46,7 @@ fn calls() -> [(&'static str, Call, bool); 5] {
     let scheduler: Call = |client, token| {
         let slot = Slot::cron(Schedule::new("* * * * * *", "UTC").unwrap());
         let scheduler = client.lock("a").unwrap().scheduler(slot).unwrap();
-        scheduler.run(pending::<()>(), |held, _| hang(token, held)).map(drop).boxed_local()
+        scheduler.run(|held, _| hang(token, held)).map(drop).boxed_local()
     };
     [
         ("run", run, true),
@@ -237,7 +237,7 @@ async fn panic_in_scheduled_work_cancels_the_token() {
     let slot = Slot::cron(Schedule::new("* * * * * *", "UTC").unwrap());
     let scheduler = Store::new().client().lock("a").unwrap().scheduler(slot).unwrap();
     let token = OnceLock::new();
-    scheduler.run(sleep(SECOND * 3), |held, _| fail(&token, held)).await.unwrap();
+    scheduler.until(cancelled_after(SECOND * 3)).run(|held, _| fail(&token, held)).await.unwrap();
     assert!(token.get().unwrap().is_cancelled());
 }
 
@@ -302,7 +302,7 @@ fn nested_failures() -> [(&'static str, NestedCall); 4] {
         ("a panic in scheduled work", |_, client| {
             let slot = Slot::cron(Schedule::new("* * * * * *", "UTC").unwrap());
             let scheduler = client.lock("a").unwrap().scheduler(slot).unwrap();
-            scheduler.run(sleep(SECOND * 3), |_, _| fail()).map(drop).boxed_local()
+            scheduler.until(cancelled_after(SECOND * 3)).run(|_, _| fail()).map(drop).boxed_local()
         }),
         ("the loss of another lock in the scope of spawned work", |store, client| {
             let call = async {

@@ -225,8 +225,9 @@ async fn async_work_keeps_its_lock_until_it_has_been_dropped() {
     // While the call is not polled, it stands for a task that is busy on another thread.
     let mut call = pin!(guard.run(|_| pending::<()>()));
     assert!(call.as_mut().now_or_never().is_none());
-    let close = tokio::spawn(async move { client.close_within(HOUR).await });
+    let close = tokio::spawn(async move { client.close_within(SECOND * 110).await });
 
+    // The hold is lost after 88 s.
     assert!(rival.max_wait(SECOND * 100).acquire().await.is_busy());
     assert!(held.cancellation_token().is_cancelled() && !held.is_held() && !close.is_finished());
     assert_eq!(call.await.unwrap_err().lost_reason(), Some(LostReason::Closed));
@@ -238,13 +239,13 @@ async fn async_work_keeps_its_lock_until_it_has_been_dropped() {
 async fn leader_hands_over_at_once() {
     let (client, rival) = client_and_rival();
     let election = client.election("a").unwrap();
-    let leader = tokio::spawn(async move { election.run("me", |_| pending::<()>()).await });
+    let leader = tokio::spawn(async move { election.run("me", |_| pending::<anyhow::Result<()>>()).await });
     settle().await;
     let started = Instant::now();
     client.close_within(HOUR).await;
     assert_eq!(seconds_to_acquire(&rival).await, 0);
     assert_eq!(started.elapsed().as_secs(), 0);
-    assert_eq!(leader.await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
+    leader.await.unwrap().unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -272,7 +273,7 @@ async fn blocking_work_keeps_its_lock_until_it_returns() {
         |client, mut work| {
             let slot = Slot::cron(Schedule::new("* * * * * *", "UTC").unwrap());
             let scheduler = client.lock("a").unwrap().scheduler(slot).unwrap();
-            drop(scheduler.run(&leasehold::CancellationToken::new(), |held, _| work(held)));
+            drop(scheduler.run(|held, _| work(held)));
         },
     ];
     let server = Server::start().await;
@@ -288,7 +289,8 @@ async fn blocking_work_keeps_its_lock_until_it_returns() {
         let blocking = blocking::Client::from(client.clone());
         let worker = thread::spawn(move || call(&blocking, work));
         let held = has_started.recv().await.unwrap();
-        let close = tokio::spawn(async move { client.close_within(HOUR).await });
+        // A scheduled run loses its hold at 4/5 of the limit, and the rest must suffice for the steps below.
+        let close = tokio::spawn(async move { client.close_within(SECOND * 20).await });
 
         assert_eq!(held.as_async().lost().await, LostReason::Closed);
         sleep(ms(200)).await;

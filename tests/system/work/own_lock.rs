@@ -56,10 +56,10 @@ impl Call {
                 .await
                 .map(drop),
             Self::MultiLock => client.all(["a", "b"]).unwrap().run(|_| work).await.map(drop),
-            Self::Leader => client.election("a").unwrap().run("me", |_| work.clone()).await.map(drop),
+            Self::Leader => client.election("a").unwrap().run("me", |_| work.clone().map(anyhow::Ok)).await,
             Self::Scheduler => {
                 let slot = Slot::cron(Schedule::new("* * * * * *", "UTC").unwrap());
-                lock.scheduler(slot).unwrap().run(pending::<()>(), |_, _| failing()).await
+                lock.scheduler(slot).unwrap().run(|_, _| failing()).await
             }
             Self::Reader => client.rw_lock("a").unwrap().run_reading(|_| work).await.map(drop),
             Self::Writer => client.rw_lock("a").unwrap().run_writing(|_| work).await.map(drop),

@@ -143,7 +143,8 @@ async fn wait_for_a_concurrent_call_ends_with_the_hold() {
     // While the call is not polled, it stands for blocking work in a long step.
     let mut first = pin!(guard.scope(lock.run(|_| pending::<()>())));
     assert!(first.as_mut().now_or_never().is_none());
-    let second = timeout(SECOND, guard.scope(lock.run(async |_| ())));
+    // Closing ends the hold after 8 s.
+    let second = timeout(SECOND * 9, guard.scope(lock.run(async |_| ())));
     let (second, ()) = tokio::join!(biased; second, client.close_within(SECOND * 10));
     assert_eq!(second.unwrap().unwrap_err().lost_reason(), Some(LostReason::Closed));
 }
