@@ -9,7 +9,7 @@
 use std::error::Error;
 use std::time::{Duration, Instant};
 
-use leasehold::{Client, Election, Leader, Watch};
+use leasehold::{Client, Election, Held, Leader, Watch};
 use leasehold_examples::replica::{self, Replica};
 use leasehold_examples::server_from_args;
 
@@ -21,10 +21,10 @@ const LEASE: Duration = Duration::from_millis(1_500);
 #[tokio::main]
 async fn main() -> Result<()> {
     if let Some(name) = replica::name() {
-        return candidate(&name).await;
+        return candidate(name).await;
     }
     let (url, _server) = server_from_args().await?;
-    let mut leaders = election(&url).await?.observe();
+    let mut leaders = election(&Client::connect(&url).await?)?.observe();
     let mut instances = Vec::from(Replica::start_three(&[("LEASEHOLD_URL", &url)]).await?);
 
     let mut leader = next_leader(&mut leaders).await?;
@@ -49,22 +49,24 @@ async fn main() -> Result<()> {
     Ok(())
 }
 
-async fn election(url: &str) -> Result<Election> {
-    Ok(Client::connect(url).await?.election("scheduler")?.renewed(LEASE)?)
+fn election(client: &Client) -> Result<Election> {
+    Ok(client.election("scheduler")?.renewed(LEASE)?)
 }
 
-/// Campaigns until the parent closes stdin. A real service would publish its address instead of its name.
-async fn candidate(name: &str) -> Result<()> {
-    let election = election(&std::env::var("LEASEHOLD_URL")?).await?;
-    let lead = election.run(name, |held| async move {
-        replica::log(&format!("leading in term {}", held.token().sequence()));
-        std::future::pending::<()>().await;
-    });
-    tokio::select! {
-        done = lead => Ok(done?.into_output()?),
-        // Dropping `lead` resigns.
-        served = replica::serve(async |_| Ok(())) => served,
-    }
+/// Campaigns until the parent closes stdin. A real service would publish its address, and wait for `SIGTERM`.
+async fn candidate(name: String) -> Result<()> {
+    let client = Client::connect(&std::env::var("LEASEHOLD_URL")?).await?;
+    let election = election(&client)?;
+    let campaign = tokio::spawn(async move { election.run(&name, lead).await });
+    replica::serve(async |_| Ok(())).await?;
+    client.close_within(Duration::from_secs(5)).await;
+    Ok(campaign.await??)
+}
+
+async fn lead(held: Held) -> std::io::Result<()> {
+    replica::log(&format!("leading in term {}", held.token().sequence()));
+    held.stop_requested().await;
+    Ok(())
 }
 
 async fn next_leader(leaders: &mut Watch<Option<Leader>>) -> Result<Leader> {

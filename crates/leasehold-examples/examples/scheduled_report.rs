@@ -27,7 +27,12 @@ async fn serve(url: &str, name: &str, shutdown: impl Future) -> Result<()> {
     let lock = client.lock(JOB)?.renewed(Duration::from_secs(1))?.max_hold(Duration::from_secs(60))?;
     // A crash uses an attempt, so another instance takes over only if there are more.
     let slot = Slot::cron(schedule).attempts(3)?.retry_after(Duration::from_millis(100))?;
-    Ok(lock.scheduler(slot)?.run(shutdown, write_report).await?)
+    let mut job = tokio::spawn(lock.scheduler(slot)?.run(write_report));
+    tokio::select! {
+        _ = shutdown => client.close_within(Duration::from_secs(5)).await,
+        ended = &mut job => ended??,
+    }
+    Ok(())
 }
 
 async fn write_report(held: Held, attempt: SlotAttempt) -> std::io::Result<()> {

@@ -73,6 +73,17 @@ impl Replica {
         Ok(instances)
     }
 
+    /// Starts one instance with the environment variables `vars`, and waits until it is ready.
+    ///
+    /// # Errors
+    /// If the instance cannot be started or exits early.
+    pub async fn start_one(name: &'static str, vars: &[(&str, &str)]) -> Result<Self> {
+        LazyLock::force(&START);
+        let mut instance = Self::start(name, vars)?;
+        instance.wait_for("ready").await?;
+        Ok(instance)
+    }
+
     fn start(name: &'static str, vars: &[(&str, &str)]) -> Result<Self> {
         let mut process = Command::new(env::current_exe()?)
             .env(NAME_VAR, name)
@@ -137,6 +148,19 @@ impl Replica {
     /// If the signal cannot be sent.
     pub async fn kill(&mut self) -> Result<()> {
         Ok(self.process.kill().await?)
+    }
+
+    /// Sends `SIGTERM`, and returns the instance's remaining status lines once it has exited.
+    ///
+    /// # Errors
+    /// If the signal cannot be sent, or the exit status is not zero.
+    pub async fn terminate(mut self) -> Result<Vec<String>> {
+        self.signal("TERM").await?;
+        let status = self.process.wait().await?;
+        if !status.success() {
+            return Err(format!("{} failed with {status}", self.name).into());
+        }
+        Ok(self.output().await)
     }
 
     /// Closes the instance's stdin, and returns its remaining status lines once it has exited.

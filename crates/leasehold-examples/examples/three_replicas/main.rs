@@ -10,6 +10,8 @@
 //! ```
 //!
 //! `service.rs` is the application code. `scenario.rs` only starts the processes and sends them commands.
+//!
+//! The example `rolling_deployment` shows how three instances are replaced without a crash.
 
 mod scenario;
 mod service;
