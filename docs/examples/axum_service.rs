@@ -9,8 +9,10 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use leasehold::{Client, ErrorKind, Held};
+use leasehold::{CancellationToken, Client, ErrorKind, Held};
 use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
 
 /// Call this from `main`, after installing a `tracing` subscriber.
 #[cfg(unix)]
@@ -19,45 +21,32 @@ async fn start() -> Result<(), Box<dyn Error + Send + Sync>> {
 
     let variable = |name| std::env::var(name).map_err(|error| format!("cannot read {name}: {error}"));
     let client = Client::builder(&variable("REDIS_URL")?).connect_lazy()?;
+    // Other instances reach this one at this address.
     let address = format!("{}:8080", variable("POD_IP")?);
-    let mut terminate = signal(SignalKind::terminate())?;
-    let shutdown = async move { terminate.recv().await.unwrap_or_default() };
-    serve(client, TcpListener::bind("0.0.0.0:8080").await?, &address, shutdown).await
-}
-
-/// `address` is where other instances reach this one.
-async fn serve(
-    client: Client,
-    listener: TcpListener,
-    address: &str,
-    shutdown: impl Future<Output = ()> + Send + 'static,
-) -> Result<(), Box<dyn Error + Send + Sync>> {
+    let election = client.election("lock:outbox")?;
     let app = Router::new()
         .route("/orders/{id}/ship", post(ship))
         .route("/readyz", get(ready))
         .with_state(client.clone());
-    let election = client.election("lock:outbox")?;
-    // In its own task, the server keeps serving while the leader computes. With one CPU, all spawned tasks share one
-    // thread, so see also "CPU-bound work" in the manual.
-    let server = tokio::spawn(axum::serve(listener, app).with_graceful_shutdown(shutdown).into_future());
-    let lead = async {
-        loop {
-            // `run` outlasts outages and lost terms. It ends when the work returns, or if Redis refuses its first
-            // request, as when it is full. `into_result` returns the work's own error.
-            let result = async { election.run(address, send_outbox).await?.into_result() }.await;
-            if let Err(error) = result {
-                tracing::error!("cannot send the outbox: {error}");
-            }
-            tokio::time::sleep(Duration::from_secs(5)).await;
-        }
+    let listener = TcpListener::bind("0.0.0.0:8080").await?;
+
+    // "Shutdown and deployment" in the manual explains the rest.
+    let mut terminate = signal(SignalKind::terminate())?;
+    let stop = CancellationToken::new();
+    let server = axum::serve(listener, app).with_graceful_shutdown(stop.clone().cancelled_owned());
+    let server = tokio::spawn(server.into_future());
+    let mut loops = JoinSet::new();
+    loops.spawn(async move { election.run(&address, send_outbox).await });
+
+    let ended = tokio::select! {
+        _ = terminate.recv() => None,
+        _ = tokio::signal::ctrl_c() => None,
+        ended = loops.join_next() => ended,
     };
-    // A scheduler does not belong in this `select!`, which would drop its current run. See "Scheduled jobs" in the manual.
-    tokio::select! {
-        served = server => served??,
-        () = lead => {}
-    }
-    // `select!` has dropped the leader's work. This waits for orders whose callers have gone, and frees all locks.
-    client.close_within(Duration::from_secs(10)).await;
+    stop.cancel();
+    let _ = timeout(Duration::from_secs(5), server).await; // a stream may never end
+    client.close_within(Duration::from_secs(20)).await;
+    ended.transpose()?.transpose()?;
     Ok(())
 }
 
@@ -98,7 +87,9 @@ impl IntoResponse for ShipError {
             }
             // The order was shipped, although the lock was found lost afterwards.
             Self::Lock(error) if error.is_work_finished() => StatusCode::NO_CONTENT,
-            Self::Lock(error) if error.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Lock(error) if error.is_temporary() || error.kind() == ErrorKind::Closed => {
+                StatusCode::SERVICE_UNAVAILABLE
+            }
             _ => StatusCode::INTERNAL_SERVER_ERROR,
         };
         tracing::error!("{self}");
@@ -106,12 +97,13 @@ impl IntoResponse for ShipError {
     }
 }
 
-/// Runs on the leader until it loses its term. If this returns, the instance resigns, and campaigns again after a pause.
+/// Runs on the leader until it loses its term or is asked to stop. After an error, the instance resigns and campaigns again.
 async fn send_outbox(held: Held) -> io::Result<()> {
-    loop {
+    while !held.is_stop_requested() {
         println!("sending the outbox in term {}", held.token().sequence());
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
+    Ok(())
 }
 
 async fn mark_shipped(id: u64) -> Result<(), ShipError> {

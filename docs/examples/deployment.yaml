@@ -12,7 +12,7 @@ spec:
     metadata:
       labels: { app: orders }
     spec:
-      terminationGracePeriodSeconds: 30 # the longest request, plus `close_within`, plus a margin
+      terminationGracePeriodSeconds: 30 # `preStop`, the drain of 5 s, the 20 s of `close_within`, and a margin
       containers:
         - name: orders
           image: orders:1.0
@@ -23,6 +23,8 @@ spec:
               valueFrom: { secretKeyRef: { name: redis, key: url } }
             - name: POD_IP # for the address that the leader publishes
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
+          lifecycle:
+            preStop: { sleep: { seconds: 2 } } # lets the load balancer drop the pod before it stops listening
           readinessProbe:
             httpGet: { path: /readyz, port: 8080 }
             periodSeconds: 5

@@ -55,7 +55,7 @@ pub(crate) async fn export<F: Future<Output = Result<String>>>(
         loop {
             for page in missing {
                 if held.is_stop_requested() {
-                    // `into_result` then fails with `Stopped`.
+                    // `into_result` then fails with `Stopped`, or with `Closed` at a shutdown.
                     return Ok(());
                 }
                 let content = render(page).await?;

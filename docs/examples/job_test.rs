@@ -5,7 +5,7 @@ use std::error::Error;
 use std::io;
 use std::time::Duration;
 
-use leasehold::{Schedule, Slot, memory::Store};
+use leasehold::{CancellationToken, Schedule, Slot, memory::Store};
 use tokio::time::sleep;
 
 /// The code under test. It returns the number of reports that it has sent.
@@ -24,8 +24,11 @@ async fn the_job_sends_three_reports() -> Result<(), Box<dyn Error>> {
     };
 
     // The store's clock starts at 2026-01-01T00:00:00Z, so this hour has one slot. By default, a slot gets one attempt.
-    let shutdown = sleep(Duration::from_secs(3600));
-    scheduler.run(shutdown, job).await?;
+    let stop = CancellationToken::new();
+    let running = tokio::spawn(scheduler.until(stop.clone()).run(job));
+    sleep(Duration::from_secs(3600)).await;
+    stop.cancel();
+    running.await??;
 
     // The scheduler catches the job's errors and panics, so only this assertion can fail the test.
     let slot = lock.last_success().await?.and_then(|success| success.slot_name());

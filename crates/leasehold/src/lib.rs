@@ -66,6 +66,7 @@ macro_rules! behaves_like {
 /// [request handlers]: Lock::run_spawned
 /// [an error type of your own]: Done::into_result
 /// [scheduled job]: Lock::once
+/// [shutdown]: Client::close_within
 ///
 #[doc = include_str!("../guide.md")]
 pub mod guide {}
@@ -200,6 +201,9 @@ mod pages {
 
     #[doc = include_str!("../../../docs/primitives.md")]
     mod primitives {}
+
+    #[doc = include_str!("../../../docs/shutdown.md")]
+    mod shutdown {}
 
     #[doc = include_str!("../../../docs/fencing.md")]
     mod fencing {}

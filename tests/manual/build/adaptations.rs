@@ -21,8 +21,7 @@ const RETRY_DELAY: Replacement =
     ("retry_after(Duration::from_secs(900))", "retry_after(crate::retry_delay())");
 /// A busy machine must not reach these limits while a test keeps the work waiting.
 const MAX_HOLD: Replacement = ("max_hold(Duration::from_secs(10))", "max_hold(Duration::from_secs(600))");
-const CLOSE: Replacement =
-    ("close_within(Duration::from_secs(10))", "close_within(Duration::from_secs(600))");
+const CLOSE: Replacement = ("close_within(Duration::from_secs(20))", "close_within(crate::closing_limit())");
 const REPORT: &str = "crate::work(&attempt.slot()).await?; $";
 const SHIP: Replacement = (r#"println!("shipping order"#, r#"crate::work(&format!("order {id}")).await?; $"#);
 const TIMEOUT_LAYERS: Replacement = (
@@ -54,18 +53,11 @@ pub(crate) const ADAPTATIONS: &[Adaptation] = &[
             CLOSE,
             SHIP,
             (r#"println!("sending the outbox"#, r#"crate::work("outbox").await?; $"#),
-            // The work ends after one step, so that a test can let it return `Ok`.
-            ("tokio::time::sleep(Duration::from_secs(1)).await", "return Ok(())"),
-            ("Duration::from_secs(5)", "crate::retry_delay()"),
         ],
     },
     Adaptation { name: "Fencing", source: "docs/fencing.md", replacements: &[REDIS, POSTGRES] },
     Adaptation { name: "Guide", source: "docs/guide.md", replacements: &[REDIS] },
-    Adaptation {
-        name: "Handlers",
-        source: "docs/handlers.md",
-        replacements: &[REDIS, HTTP, MAX_HOLD, CLOSE, SHIP],
-    },
+    Adaptation { name: "Handlers", source: "docs/handlers.md", replacements: &[REDIS, HTTP, MAX_HOLD, SHIP] },
     Adaptation {
         name: "Semaphore",
         source: "docs/primitives.md",
@@ -114,8 +106,20 @@ pub(crate) const ADAPTATIONS: &[Adaptation] = &[
         replacements: &[REDIS, SCHEDULE, RETRY_DELAY, (r#"println!("working under"#, REPORT)],
     },
     Adaptation {
-        name: "ReportBesideServer",
-        source: "docs/scheduled-jobs.md",
-        replacements: &[REDIS, HTTP, SCHEDULE, RETRY_DELAY, ("tokio::fs::write(", REPORT)],
+        name: "Shutdown",
+        source: "docs/shutdown.md",
+        replacements: &[
+            REDIS,
+            HTTP,
+            SCHEDULE,
+            CLOSE,
+            ("0..100", r#"0..crate::setting("PAGES").parse::<u32>().unwrap()"#),
+            (r#"println!("writing page"#, REPORT),
+            // A test controls either the leader or the job.
+            (
+                r#"println!("sending the outbox"#,
+                r#"if crate::setting("PAGES") == "0" { crate::work("outbox").await?; } $"#,
+            ),
+        ],
     },
 ];

@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
-use std::io::{self, Read as _, Write as _};
+use std::io;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -39,6 +39,11 @@ fn retry_delay() -> Duration {
     Duration::from_secs(setting("RETRY_SECONDS").parse().unwrap())
 }
 
+/// Unless the test sets the limit, it is so long that a busy machine does not reach it.
+fn closing_limit() -> Duration {
+    Duration::from_secs(std::env::var("CLOSING_SECONDS").map_or(600, |seconds| seconds.parse().unwrap()))
+}
+
 /// A timeout layer for the requests whose header `Timeout` names its `side`. It expires when the test says so.
 async fn time_out(State(side): State<&'static str>, request: Request, next: Next) -> Response {
     if request.headers().get("timeout").is_none_or(|value| value != side) {
@@ -63,21 +68,11 @@ async fn write_slowly(path: String, content: String) -> io::Result<()> {
     tokio::spawn(write).await?
 }
 
-/// Reports to the test that the user's work has started, and follows its instructions. `tests/work.rs` is the other side.
+/// Reports to the test that the user's work has started, and follows its instruction. `tests/work.rs` is the other side.
 async fn work(subject: &str) -> io::Result<()> {
     let mut test = TcpStream::connect(setting("WORK_ADDRESS")).await?;
     test.write_all(format!("{} {subject}\n", std::process::id()).as_bytes()).await?;
-    let mut instruction = [test.read_u8().await?];
-
-    let mut test = test.into_std()?;
-    test.set_nonblocking(false)?;
-    loop {
-        test.write_all(&instruction)?;
-        match &instruction {
-            // To the runtime, a blocking read is the same as a computation.
-            b"c" => test.read_exact(&mut instruction)?,
-            b"s" => return Ok(()),
-            _ => return Err(io::Error::other("the work has failed")),
-        }
-    }
+    let instruction = test.read_u8().await?;
+    test.write_u8(instruction).await?;
+    if instruction == b's' { Ok(()) } else { Err(io::Error::other("the work has failed")) }
 }

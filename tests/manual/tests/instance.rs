@@ -36,7 +36,11 @@ impl Instance {
     }
 
     pub(crate) fn terminate(&self) {
-        kill_process(Pid::from_raw(self.id().cast_signed()).unwrap(), Signal::TERM).unwrap();
+        self.signal(Signal::TERM);
+    }
+
+    pub(crate) fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_raw(self.id().cast_signed()).unwrap(), signal).unwrap();
     }
 
     /// Waits for the exit. Returns the output, as an error unless the exit code is 0.
@@ -51,7 +55,7 @@ impl Instance {
             .await;
     }
 
-    fn output(&self) -> String {
+    pub(crate) fn output(&self) -> String {
         fs::read_to_string(&self.log).unwrap_or_default()
     }
 
@@ -67,14 +71,19 @@ impl Instance {
 
     /// Like [`send`](Self::send), but also returns the body of the response.
     pub(crate) async fn exchange(&self, request: &str, headers: &str, body: &str) -> (u16, String) {
-        eventually("the server listens", TIMEOUT, async || self.is_listening().await).await;
-        let mut connection = TcpStream::connect(&self.address).await.unwrap();
+        let mut connection = self.connect().await;
         let request = format!("{request} HTTP/1.0\r\n{headers}Content-Length: {}\r\n\r\n{body}", body.len());
         connection.write_all(request.as_bytes()).await.unwrap();
         let mut reply = String::new();
         in_time("the web server replies", connection.read_to_string(&mut reply)).await.unwrap();
         let status = reply.split(' ').nth(1).expect("the server has sent no reply").parse().unwrap();
         (status, reply.split_once("\r\n\r\n").unwrap_or_default().1.to_owned())
+    }
+
+    /// Connects to the web server, once it listens.
+    pub(crate) async fn connect(&self) -> TcpStream {
+        eventually("the server listens", TIMEOUT, async || self.is_listening().await).await;
+        TcpStream::connect(&self.address).await.unwrap()
     }
 
     pub(crate) async fn stopped_listening(&self) {

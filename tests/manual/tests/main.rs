@@ -7,9 +7,11 @@
 mod databases;
 mod fenced_services;
 mod instance;
+mod night;
 mod schedulers;
 mod setup;
 mod short_programs;
+mod shutdown;
 mod spawn;
 mod web_services;
 mod work;

@@ -16,7 +16,7 @@ fn examples_of_every_kind_are_spawned() {
         ("README.md", "main"),
         ("crates/leasehold-fencing/README.md", "ship"),
         ("crates/leasehold-fencing/src/repair.rs", "run"),
-        ("docs/examples/axum_service.rs", "serve"),
+        ("docs/examples/axum_service.rs", "start"),
         ("docs/reference/switching.md", "try_lock"),
         ("docs/reference/tokens.md", "set_first_stock"),
     ];

@@ -4,22 +4,22 @@ use std::time::{Duration, Instant};
 
 use leasehold::Guard;
 use leasehold_testkit::eventually;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::instance::Instance;
 use crate::setup::Setup;
 use crate::work::{FAILURE, Run};
-use crate::{Program, QUIET_TIME, TIMEOUT};
+use crate::{Program, QUIET_TIME, TIMEOUT, in_time};
 
 const SERVICES: [Program; 2] = [Program::Handlers, Program::AxumService];
 const SHIP: &str = "POST /orders/7/ship";
-/// The time between the end of a leader's work and its next campaign.
-const PAUSE: Duration = Duration::from_secs(1);
+/// The time between an error of a leader's work and its next campaign.
+const PAUSE: Duration = Duration::from_secs(5);
 
 /// Starts a service that cannot become the leader until the guard is dropped.
 async fn start(program: Program) -> (Setup, Instance, Guard) {
     let mut setup = Setup::new().await;
     setup.set("POD_IP", "127.0.0.1");
-    setup.set("RETRY_SECONDS", PAUSE.as_secs().to_string());
     setup.set("TOKIO_WORKER_THREADS", "1");
     let leader = setup.hold("lock:outbox").await;
     let service = setup.start(program);
@@ -78,26 +78,46 @@ async fn the_handler_logs_the_librarys_warnings_unless_rust_log_hides_them() {
         assert_eq!(service.status_of("GET /").await, 404);
         setup.server.admin().await.call(&["CONFIG", "SET", "min-replicas-to-write", "1"]).await;
         assert_eq!(service.status_of(SHIP).await, 503);
-        service.terminate();
-        let log = service.exited().await.unwrap();
+        // The handler logs its error after the library's warning.
+        service.logged("ERROR").await;
+        let log = service.output();
         assert_eq!(log.contains("the server is unavailable; retrying"), is_logged, "{log}");
     }
 }
 
 #[tokio::test]
 async fn an_order_whose_caller_has_gone_finishes_under_its_lock_after_term() {
-    for program in SERVICES {
-        let (setup, service, _leader) = start(program).await;
-        let shipping = order_and_disconnect(&setup, &service).await;
-        service.terminate();
-        service.stopped_listening().await;
-        tokio::time::sleep(QUIET_TIME).await;
-        assert!(!setup.is_free("lock:orders:7").await, "{program:?}");
+    let (setup, service, _leader) = start(Program::AxumService).await;
+    let shipping = order_and_disconnect(&setup, &service).await;
+    service.terminate();
+    service.stopped_listening().await;
+    tokio::time::sleep(QUIET_TIME).await;
+    assert!(!setup.is_free("lock:orders:7").await);
 
-        shipping.succeed().await;
-        assert!(service.exited().await.unwrap().contains("shipping order 7"), "{program:?}");
-        assert!(setup.is_free("lock:orders:7").await, "{program:?}");
-    }
+    shipping.succeed().await;
+    assert!(service.exited().await.unwrap().contains("shipping order 7"));
+    assert!(setup.is_free("lock:orders:7").await);
+}
+
+#[tokio::test]
+async fn a_request_that_reaches_a_closing_client_gets_503() {
+    let (setup, service, _leader) = start(Program::AxumService).await;
+    // This order keeps the process alive.
+    let shipping = order_and_disconnect(&setup, &service).await;
+    let mut late = service.connect().await;
+    late.write_all(b"POST /orders/8/ship HTTP/1.0\r\n").await.unwrap();
+    setup.wait_for_waiters("lock:outbox", 1).await;
+    assert_eq!(status_when_available(&service, "GET /readyz").await, 200);
+    service.terminate();
+    // The candidate leaves the queue when the client begins to close.
+    setup.wait_for_waiters("lock:outbox", 0).await;
+
+    late.write_all(b"\r\n").await.unwrap();
+    let mut reply = String::new();
+    in_time("the web server replies", late.read_to_string(&mut reply)).await.unwrap();
+    assert!(reply.starts_with("HTTP/1.0 503"), "{reply}");
+    shipping.succeed().await;
+    service.exited().await.unwrap();
 }
 
 #[tokio::test]
@@ -119,14 +139,13 @@ async fn the_service_names_a_missing_variable() {
 }
 
 #[tokio::test]
-async fn a_leader_that_computes_serves_requests_and_resigns_after_term() {
+async fn a_leader_serves_requests_and_resigns_after_term() {
     let (setup, service, former_leader) = start(Program::AxumService).await;
     drop(former_leader);
-    let mut outbox = setup.work.started("outbox").await;
+    let outbox = setup.work.started("outbox").await;
     let leader = setup.client.election("lock:outbox").unwrap().leader().await.unwrap();
     assert_eq!(leader.unwrap().value(), "127.0.0.1:8080");
 
-    outbox.compute().await;
     assert_eq!(status_when_available(&service, "GET /readyz").await, 200);
     service.terminate();
     service.stopped_listening().await;
@@ -151,20 +170,14 @@ async fn leaders_whose_work_fails_log_its_error_and_keep_serving() {
 }
 
 #[tokio::test]
-async fn a_leader_pauses_and_campaigns_again_after_any_result_of_its_work() {
+async fn a_leader_pauses_and_campaigns_again_after_an_error_of_its_work() {
     let (setup, _service, former_leader) = start(Program::AxumService).await;
     drop(former_leader);
-    let mut outbox = setup.work.started("outbox").await;
-    for fails in [true, false] {
-        let before_end = Instant::now();
-        if fails {
-            outbox.fail().await;
-        } else {
-            outbox.succeed().await;
-        }
-        outbox = setup.work.started("outbox").await;
-        assert!(before_end.elapsed() >= PAUSE, "fails: {fails}");
-    }
+    let outbox = setup.work.started("outbox").await;
+    let before_end = Instant::now();
+    outbox.fail().await;
+    setup.work.started("outbox").await;
+    assert!(before_end.elapsed() >= PAUSE);
 }
 
 #[tokio::test]
@@ -174,7 +187,7 @@ async fn a_candidate_that_the_server_refuses_logs_the_error_and_leads_later() {
     let outbox = setup.work.started("outbox").await;
     let mut admin = setup.server.admin().await;
     admin.call(&["CONFIG", "SET", "maxmemory", "1"]).await;
-    outbox.succeed().await;
+    outbox.fail().await;
     service.logged("OOM").await;
     admin.call(&["CONFIG", "SET", "maxmemory", "0"]).await;
     setup.work.started("outbox").await;

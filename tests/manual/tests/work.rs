@@ -43,11 +43,6 @@ pub(crate) struct Run {
 }
 
 impl Run {
-    /// Makes the work block its thread until the next instruction.
-    pub(crate) async fn compute(&mut self) {
-        self.instruct(b'c').await;
-    }
-
     pub(crate) async fn succeed(mut self) {
         self.instruct(b's').await;
     }

@@ -29,7 +29,7 @@ use crate::types::{Busy, Error, HandOff, Refused, Remaining, limits};
 ///
 /// The lock stays taken until its lease expires if the process ends through `process::exit` or a fatal signal. The same
 /// can happen if the guard is dropped after the last runtime has shut down, because nothing then waits for the release.
-/// The [guide](crate::guide#shutdown) also covers platforms that freeze a process.
+/// On a platform that freezes a function after its reply, such as AWS Lambda, await each `release`.
 ///
 /// A guard in a future is dropped with that future, even if a write is still in flight. If a timeout or a closed
 /// connection can drop the future, do the work in [`run_spawned`](Self::run_spawned).
