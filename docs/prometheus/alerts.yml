@@ -21,7 +21,7 @@ groups:
           summary: A run of the job {{ $labels.name }} has failed or was missed. `leasehold show` prints which.
 
       # The delay lets an instance restart and repeat an attempt that has crashed. A job that is still failed after a pause
-      # alerts again.
+      # alerts again. A run that was handed over counts as failed once no instance has taken it for a minute.
       - alert: LeaseholdJobFailed
         expr: leasehold_job_failed == 1 unless leasehold_job_retry_due == 1 unless leasehold_job_paused == 1
         for: 5m

@@ -14,6 +14,9 @@ use crate::{connect, flock};
 
 pub(crate) const CONNECT_RETRY_DELAY: Duration = Duration::from_millis(250);
 
+/// How long closing may take if the command has no lock to release.
+pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// The interval between attempts on a name that is held as another kind of lock, whose queue cannot be joined.
 const OTHER_KIND_RETRY_DELAY: Duration = Duration::from_millis(200);
 
@@ -209,7 +212,6 @@ impl Request<'_> {
 
 /// Closes the client, which removes its queue entries. Gives up after 2 s.
 pub(crate) async fn close(client: &Client) {
-    const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
     if timeout_at(Instant::now() + CLOSE_TIMEOUT, client.close_within(CLOSE_TIMEOUT)).await.is_err() {
         warn!("timed out while leaving the queue; the server skips waiters that have disconnected");
     }

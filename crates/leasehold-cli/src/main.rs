@@ -34,6 +34,7 @@ cfg_select! {
         mod fence;
         mod flock;
         mod generate;
+        mod hand_over;
         mod hold;
         mod inspect;
         mod log;

@@ -5,6 +5,7 @@ use tracing::{info, warn};
 
 use crate::args::Retry;
 use crate::exit::{self, ExitResult, Failure};
+use crate::hand_over::is_hand_over;
 use crate::name::unknown_job;
 use crate::settings::Settings;
 use crate::text::{command_for, shell_word};
@@ -37,7 +38,14 @@ pub(crate) async fn retry(settings: &Settings, Retry { name, slot }: &Retry) -> 
     } else {
         "start the job as usual, or wait a minute if it runs under `leasehold cron`".to_owned()
     };
-    info!(lock = name, "{name} has one more attempt for {slot}; {advice}");
+    if is_hand_over(&failure) {
+        info!(
+            lock = name,
+            "the run of {name} for {slot} was handed over, and still has its attempt; {advice}"
+        );
+    } else {
+        info!(lock = name, "{name} has one more attempt for {slot}; {advice}");
+    }
     if let Some(pause) = job.as_ref().and_then(JobStatus::pause) {
         warn!(
             lock = name,

@@ -127,6 +127,8 @@ pub(crate) struct Retries {
 /// and tries again. While the job's program is missing, this machine leaves the attempts to the others. If none of
 /// them starts an occurrence, `cron` records it as failed.
 ///
+/// `cron` takes over a run that a scheduler of the library hands over at its shutdown. It never hands over its own runs.
+///
 /// Signals:
 ///
 /// After TERM, INT, HUP or QUIT, `cron` lets a running job finish, and then exits with 0. The signal may be sent to
@@ -137,6 +139,9 @@ pub(crate) struct Retries {
 /// A signal that is sent to every process, as by systemd without KillMode=mixed, reaches the job at once. The run then
 /// counts as failed, and `cron` logs a warning. To tell this from a signal by name, `cron` keeps an idle `cat` beside
 /// the job. On a system without `cat`, the run counts as failed in both cases.
+///
+/// A server that is down delays the exit by about 2s. If it has a replica, `cron` retries a release for up to 30s. If the
+/// job has succeeded, `cron` tries to record that until the lease or --shutdown-grace ends.
 #[derive(clap::Args)]
 #[command(before_help = examples(&[
     (
@@ -202,6 +207,9 @@ pub(crate) struct Cron {
 /// If the latest failure is that the program could not start, the job does not count as failed while an attempt of the
 /// same slot is running, for example on another host. The metrics still report the failure.
 ///
+/// A job is handed over if a scheduler of the library has stopped its run for a shutdown. It is running once another
+/// instance takes the run, and failed if none does within a minute. Only then does the hand-over count as a failure.
+///
 /// A job is overdue if it has not started within a minute after an occurrence, or during a whole period of --once-per.
 /// The server keeps the job's record for 30 days after that.
 ///
@@ -223,9 +231,9 @@ pub(crate) struct Jobs {
 
     /// Print one line of JSON per job.
     ///
-    /// The fields are `name`, `state`, `running`, `failed`, `overdue`, `paused`, `retry_due`, `lost_runs`, `created`,
-    /// `schedule`, `zone`, `conflict`, `pause`, `last_pause`, `next_occurrence`, `current_attempt`, `last_success`,
-    /// `last_failure` and `missed`. `show --json` has the same object as `job`.
+    /// The fields are `name`, `state`, `running`, `failed`, `overdue`, `handed_over`, `paused`, `retry_due`, `lost_runs`,
+    /// `created`, `schedule`, `zone`, `conflict`, `pause`, `last_pause`, `next_occurrence`, `current_attempt`,
+    /// `last_success`, `last_failure`, `last_hand_over` and `missed`. `show --json` has the same object as `job`.
     #[arg(long)]
     pub(crate) json: bool,
 
@@ -258,8 +266,8 @@ pub(crate) struct Jobs {
 /// runs that one instead, and the earlier one needs `run --slot` with --force. The job stays failed until a run
 /// succeeds, and a pause still applies.
 ///
-/// Repeating this command before the attempt starts adds no other. Exits with 1 if the slot has no recorded failure, has
-/// succeeded, or is running.
+/// Repeating this command before the attempt starts adds no other. A run that was handed over still has its attempt, and
+/// gets no other either. Exits with 1 if the slot has no recorded failure, has succeeded, or is running.
 #[derive(clap::Args)]
 #[command(before_help = examples(&[
     ("Let the job backup repeat the run that has failed", "leasehold retry backup"),

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::holder::describe;
 use super::success::Success;
+use crate::hand_over::is_hand_over;
 use crate::text::{format_duration, timestamp};
 
 /// The JSON output for a job.
@@ -14,11 +15,12 @@ use crate::text::{format_duration, timestamp};
 #[allow(clippy::struct_excessive_bools, reason = "the states are independent")]
 pub(super) struct Job<'a> {
     name: &'a str,
-    /// The first that applies of `unknown`, `overdue`, `failed`, `running`, `paused` and `ok`.
+    /// The first that applies of `unknown`, `overdue`, `failed`, `running`, `handed over`, `paused` and `ok`.
     state: &'static str,
     running: bool,
     failed: bool,
     overdue: bool,
+    handed_over: bool,
     paused: bool,
     retry_due: bool,
     lost_runs: Option<u64>,
@@ -33,6 +35,7 @@ pub(super) struct Job<'a> {
     current_attempt: Option<Attempt<'a>>,
     last_success: Option<Success>,
     last_failure: Option<Failure<'a>>,
+    last_hand_over: Option<HandOver<'a>>,
     missed: Option<Missed>,
 }
 
@@ -72,6 +75,13 @@ struct Failure<'a> {
 }
 
 #[derive(Serialize)]
+struct HandOver<'a> {
+    #[serde(flatten)]
+    attempt: Attempt<'a>,
+    stopped: String,
+}
+
+#[derive(Serialize)]
 struct Missed {
     first: String,
     last: String,
@@ -87,6 +97,10 @@ impl<'a> Job<'a> {
             error: failure.error(),
             exit_code: failure.exit_code(),
         };
+        let hand_over = |run: &'a FailedAttempt| HandOver {
+            attempt: Attempt::new(run.attempt()),
+            stopped: timestamp(run.failed_at()),
+        };
         let missed = |missed: leasehold::Missed| Missed {
             first: timestamp(missed.first()),
             last: timestamp(missed.last()),
@@ -98,6 +112,7 @@ impl<'a> Job<'a> {
             running: status.is_some_and(|job| job.running().is_some()),
             failed: status.is_some_and(JobStatus::is_failed),
             overdue: status.is_some_and(|job| job.is_overdue_after(grace)),
+            handed_over: status.is_some_and(JobStatus::is_handed_over),
             paused: status.is_some_and(|job| job.pause().is_some()),
             retry_due: status.is_some_and(JobStatus::is_retry_due),
             lost_runs: status.map(JobStatus::lost_runs),
@@ -112,7 +127,8 @@ impl<'a> Job<'a> {
             next_occurrence: status.and_then(JobStatus::next_occurrence).map(timestamp),
             current_attempt: status.and_then(JobStatus::running).map(Attempt::new),
             last_success: status.and_then(JobStatus::last_success).map(Success::new),
-            last_failure: status.and_then(JobStatus::last_failure).map(failure),
+            last_failure: status.and_then(last_failure).map(failure),
+            last_hand_over: status.and_then(last_hand_over).map(hand_over),
             missed: status.and_then(JobStatus::missed).map(missed),
         }
     }
@@ -140,6 +156,15 @@ impl<'a> Attempt<'a> {
     }
 }
 
+/// Returns the job's latest failure. A hand-over counts as one only while it makes the job failed.
+pub(super) fn last_failure(job: &JobStatus) -> Option<&FailedAttempt> {
+    job.last_failure().filter(|failure| job.is_failed() || !is_hand_over(failure))
+}
+
+fn last_hand_over(job: &JobStatus) -> Option<&FailedAttempt> {
+    job.last_failure().filter(|failure| is_hand_over(failure))
+}
+
 /// Returns the states that apply to a job, starting with the most serious one. There is at least one.
 fn states(status: Option<&JobStatus>, grace: Duration) -> Vec<&'static str> {
     let Some(job) = status else { return vec!["unknown"] };
@@ -147,6 +172,7 @@ fn states(status: Option<&JobStatus>, grace: Duration) -> Vec<&'static str> {
         (job.is_overdue_after(grace), "overdue"),
         (job.is_failed(), "failed"),
         (job.running().is_some(), "running"),
+        (job.is_handed_over(), "handed over"),
         (job.pause().is_some(), "paused"),
     ];
     let states: Vec<_> = states.into_iter().filter_map(|(applies, state)| applies.then_some(state)).collect();
@@ -163,7 +189,7 @@ pub(super) fn cells(name: &str, status: Option<&JobStatus>, grace: Duration) -> 
         name.to_owned(),
         states(status, grace).join(", "),
         cell(|job| Some(relative(job, job.last_success()?.finished_at()))),
-        cell(|job| Some(relative(job, job.last_failure()?.failed_at()))),
+        cell(|job| Some(relative(job, last_failure(job)?.failed_at()))),
         cell(|job| Some(relative(job, due(job)?))),
         cell(schedule),
     ]
@@ -183,8 +209,11 @@ pub(super) fn details(job: &JobStatus) -> Vec<String> {
         lines.push(format!("  slot        {}", success.slot()));
         lines.push(format!("  token       {}", success.token));
     }
-    if let Some(failure) = job.last_failure() {
+    if let Some(failure) = last_failure(job) {
         let (time, cause) = match failure.error() {
+            _ if is_hand_over(failure) => {
+                ("stopped", "the run was handed over at a shutdown, but no instance has taken it")
+            }
             Some(error) => ("failed ", error),
             None => ("started", "no result was reported, as after a crash; the job may have finished"),
         };
@@ -192,6 +221,10 @@ pub(super) fn details(job: &JobStatus) -> Vec<String> {
         lines.push(format!("  {time}     {}", when(failure.failed_at())));
         lines.push(format!("  slot        {}", slot(failure.attempt())));
         lines.push(format!("  cause       {cause}"));
+    } else if let Some(run) = last_hand_over(job) {
+        lines.push(format!("last hand-over by {}", who(run.attempt().holder())));
+        lines.push(format!("  stopped     {}", when(run.failed_at())));
+        lines.push(format!("  slot        {}", slot(run.attempt())));
     }
     lines.push(format!("the job is {}", states(Some(job), Duration::ZERO).join(" and ")));
     lines.extend(job.running().map(|attempt| format!("  running     {}", slot(attempt))));

@@ -4,6 +4,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use leasehold::JobStatus;
 
+use super::job::last_failure;
 use crate::exit::Failure;
 use crate::text::{escape, print_line};
 
@@ -26,7 +27,7 @@ const GAUGES: [(&str, &str, Value); 14] = [
         seconds(job?.last_success()?.finished_at())
     }),
     ("last_failure_timestamp_seconds", "When the job last failed.", |job, _| {
-        seconds(job?.last_failure()?.failed_at())
+        seconds(last_failure(job?)?.failed_at())
     }),
     ("next_occurrence_timestamp_seconds", "When the job is due.", |job, _| seconds(job?.next_occurrence()?)),
     ("retry_due", "Whether a failed slot is being retried.", |job, _| Some(job?.is_retry_due().into())),

@@ -3,25 +3,21 @@
 use std::time::Duration;
 
 use leasehold::{Guard, LostReason, OpenSlot, Scheduler, SlotAttempt};
-use tokio::io::AsyncReadExt as _;
-use tokio::net::UnixStream;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
+use super::shutdown::interrupted;
 use crate::acquire::CONNECT_RETRY_DELAY;
 use crate::args::Retries;
 use crate::log::SCHEDULE;
-use crate::signals::{Signals, next_fatal};
-
-/// How long the record may take before a signal abandons it. Abandoning it loses the job's result.
-const SIGNAL_GRACE: Duration = Duration::from_secs(1);
+use crate::signals::Signals;
 
 /// An attempt that has started, and the slot that records its result.
 pub(super) struct Attempt {
     slot: OpenSlot,
     pub(super) started: SlotAttempt,
-    /// For `cron`, the loop and the socket that is closed at shutdown.
-    schedule: Option<Box<(Scheduler, UnixStream)>>,
+    /// For `cron`, the loop.
+    scheduler: Option<Box<Scheduler>>,
     /// The reason and exit code of a failure that did not reach the server.
     unrecorded: Option<(String, Option<i32>)>,
     /// What the warning about a failure adds after the reason.
@@ -38,12 +34,8 @@ pub(super) enum Recorded {
 }
 
 impl Attempt {
-    pub(super) fn new(
-        slot: OpenSlot,
-        started: SlotAttempt,
-        schedule: Option<(Scheduler, UnixStream)>,
-    ) -> Self {
-        Self { slot, started, schedule: schedule.map(Box::new), unrecorded: None, advice: "" }
+    pub(super) fn new(slot: OpenSlot, started: SlotAttempt, scheduler: Option<Scheduler>) -> Self {
+        Self { slot, started, scheduler: scheduler.map(Box::new), unrecorded: None, advice: "" }
     }
 
     /// Makes a failure advise `--retry-after`, if this is the last of several attempts and that option is not set.
@@ -68,7 +60,7 @@ impl Attempt {
                 Ok(_) => return Recorded::Yes,
                 Err(error) => (error.to_string(), matches!(error.lost_reason(), Some(LostReason::Gone | LostReason::Taken))),
             },
-            cause = abandon(signals) => (cause, false),
+            () = interrupted(signals) => ("a signal interrupted the wait for the server".to_owned(), false),
         };
         warn!(
             target: SCHEDULE,
@@ -79,50 +71,29 @@ impl Attempt {
     }
 
     /// Logs and records why the job failed. Without that record, the attempt still counts as failed.
-    pub(super) async fn fail(&mut self, name: &str, reason: &str, exit_code: Option<u8>, signals: &Signals) {
+    pub(super) async fn fail(&mut self, name: &str, reason: &str, exit_code: Option<u8>) {
         // cron mails a job's output, but ignores its exit code.
         warn!(target: SCHEDULE, lock = name, "{} failed: {reason}{}", self.describe(name), self.advice);
         let exit_code = exit_code.map(i32::from);
-        let cause = tokio::select! {
-            recorded = self.slot.record_failure(&self.started, reason, exit_code) => match recorded {
-                Ok(()) => return,
-                Err(error) => {
-                    self.unrecorded = error.is_temporary().then(|| (reason.to_owned(), exit_code));
-                    error.to_string()
-                }
-            },
-            cause = abandon(signals) => cause,
-        };
-        warn!(target: SCHEDULE, lock = name, "cannot record why {name} failed: {cause}");
+        if let Err(error) = self.slot.record_failure(&self.started, reason, exit_code).await {
+            self.unrecorded = error.is_temporary().then(|| (reason.to_owned(), exit_code));
+            warn!(target: SCHEDULE, lock = name, "cannot record why {name} failed: {error}");
+        }
     }
 
-    /// Retries a record that did not reach the server: `cron` until its shutdown, and `run` for at most `limit`. Returns
-    /// `false` if a signal ends the wait.
-    pub(super) async fn flush(self, limit: Duration, signals: &Signals) -> bool {
-        if let Some((mut scheduler, mut keep_running)) = self.schedule.map(|schedule| *schedule) {
-            tokio::select! {
-                _ = scheduler.flush() => {}
-                _ = keep_running.read_u8() => {}
-            }
+    /// Retries a record that did not reach the server: `cron` until its client closes, and `run` for at most `limit`.
+    pub(super) async fn flush(self, limit: Duration) {
+        if let Some(mut scheduler) = self.scheduler {
+            let _ = scheduler.flush().await;
         } else if let Some((reason, exit_code)) = &self.unrecorded {
             let record = async {
                 while self.slot.record_failure(&self.started, reason, *exit_code).await.is_err() {
                     sleep(CONNECT_RETRY_DELAY).await;
                 }
             };
-            tokio::select! {
-                () = record => info!("the failure is now recorded"),
-                () = sleep(limit) => {}
-                _ = next_fatal(signals) => return false,
+            if timeout(limit, record).await.is_ok() {
+                info!("the failure is now recorded");
             }
         }
-        true
     }
-}
-
-/// Completes when a signal ends the wait for a record, and returns that as the cause.
-async fn abandon(signals: &Signals) -> String {
-    sleep(SIGNAL_GRACE).await;
-    let _ = next_fatal(signals).await;
-    "a signal interrupted the wait for the server".to_owned()
 }

@@ -29,6 +29,7 @@ use super::attempt::Attempt;
 use super::ipc::Status;
 use super::job::Plan;
 use super::launch::launch;
+use super::shutdown::Shutdown;
 use super::slot;
 use super::summary::{Ended, Summary, job_exit_code};
 use super::supervisor::{self, Hold};
@@ -250,12 +251,13 @@ async fn work(
     };
 
     let name = &plan.name;
-    let attempt = Attempt::new(slot, attempt, Some((job.scheduler, keep_running))).with_retry_advice(retries);
+    let attempt = Attempt::new(slot, attempt, Some(job.scheduler)).with_retry_advice(retries);
     let run = attempt.describe(name);
     info!(lock = name, "starting {run}");
     let hold = Hold { client, guard, attempt: Some(attempt) };
     let mut summary = Summary::default();
-    match supervisor::run_job(plan, hold, signals, watchdog, &mut summary).await {
+    let shutdown = Shutdown::by_socket(keep_running);
+    match supervisor::run_job(plan, hold, signals, shutdown, watchdog, &mut summary).await {
         Ok(Ended::Exited { .. }) => {
             if summary.failure.is_none() {
                 info!(lock = name, "{run} has finished");

@@ -22,6 +22,7 @@
 //! the processes that outlive the main process, and `orphans` cleans up after processes that have died.
 //! `slot` starts the attempts of a scheduled job, and `attempt` records their results. `program` checks beforehand
 //! that the job can start, and `shell_line` that `sh` understands it. `witness` tells whether a signal has reached it.
+//! `shutdown` tells when to stop waiting for the server.
 
 mod attempt;
 mod command_tag;
@@ -36,6 +37,7 @@ mod orphans;
 mod process_tree;
 mod program;
 mod shell_line;
+mod shutdown;
 mod single;
 mod slot;
 mod slow_clock;

@@ -8,6 +8,7 @@ use tracing::{error, info, warn};
 
 use super::job::Plan;
 use super::launch::launch;
+use super::shutdown::Shutdown;
 use super::slot::{self, Entry};
 use super::summary::{self, Summary};
 use super::supervisor::{self, Hold};
@@ -106,6 +107,6 @@ async fn supervise(
         }
         Err(failure) => return Err(failure),
     };
-    let ended = supervisor::run_job(plan, hold, signals, watchdog, summary).await?;
+    let ended = supervisor::run_job(plan, hold, signals, Shutdown::by_signal(), watchdog, summary).await?;
     Ok(summary::exit_code(run, ended, summary.stop_reason.is_some()))
 }

@@ -2,16 +2,18 @@
 //! have exited.
 
 use std::os::unix::net::UnixStream;
+use std::pin::pin;
 use std::time::Duration;
 
-use leasehold::{Client, Guard, Outcome};
+use futures_util::future::{join, maybe_done};
+use leasehold::{CancellationToken, Client, Guard, HoldState, Outcome};
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::signal::Signal;
 use nix::unistd::{Pid, getpgid, getpgrp, getpid};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tracing::{debug, error, info, warn};
 
 use super::attempt::{Attempt, Recorded};
@@ -20,14 +22,15 @@ use super::ipc::{Event, HoldId, Request, Status, encode};
 use super::job::{Plan, environment};
 use super::leftovers::{Linger, WARNING_DELAY};
 use super::process_tree;
+use super::shutdown::{Shutdown, interrupted};
 use super::summary::{self, Ended, Summary};
 use super::witness::Witness;
-use crate::acquire;
+use crate::acquire::{self, CLOSE_TIMEOUT, CONNECT_RETRY_DELAY};
 use crate::clock::{self, BootTime};
 use crate::exit::{self, Failure};
 use crate::log::SCHEDULE;
 use crate::signals::{
-    Origin, ReceivedSignal, Signals, lacks_job_control, next_fatal, note_interrupt, resume_group, suspend,
+    Origin, ReceivedSignal, Signals, lacks_job_control, note_interrupt, resume_group, suspend,
 };
 use crate::text::{describe_stop, format_duration};
 
@@ -46,6 +49,7 @@ pub(super) async fn run_job(
     plan: &Plan,
     Hold { client, guard, attempt }: Hold,
     signals: Signals,
+    shutdown: Shutdown,
     watchdog: UnixStream,
     summary: &mut Summary,
 ) -> Result<Ended, Failure> {
@@ -63,6 +67,7 @@ pub(super) async fn run_job(
     let supervisor = Supervisor {
         plan,
         signals,
+        shutdown,
         client,
         guard,
         attempt,
@@ -103,6 +108,7 @@ impl Watchdog {
 struct Supervisor<'a> {
     plan: &'a Plan,
     signals: Signals,
+    shutdown: Shutdown,
     client: Client,
     guard: Guard,
     attempt: Option<Attempt>,
@@ -131,6 +137,13 @@ enum JobOutcome {
     Unkillable(usize),
 }
 
+/// Why an attempt has failed.
+#[derive(Clone, Copy)]
+struct JobFailure<'a> {
+    reason: &'a str,
+    exit_code: Option<u8>,
+}
+
 impl Supervisor<'_> {
     async fn run_job(mut self) -> Result<Ended, Failure> {
         let hold = HoldId { owner: self.guard.owner_id(), token: self.guard.token().sequence() };
@@ -141,8 +154,7 @@ impl Supervisor<'_> {
             Ok(outcome) => outcome,
             Err(failure) => {
                 // The job never started.
-                self.record_failure(&failure.text, Some(failure.code)).await;
-                self.release().await;
+                self.finish(Some(JobFailure { reason: &failure.text, exit_code: Some(failure.code) })).await;
                 return Err(failure);
             }
         };
@@ -155,10 +167,7 @@ impl Supervisor<'_> {
                     self.plan.name,
                     format_duration(self.guard.remaining())
                 );
-                self.record_failure("the job's processes cannot be killed", None).await;
-                // Dropping the guard would release the lock.
-                std::mem::forget(self.guard);
-                flush(self.attempt, self.plan, &self.signals).await;
+                self.leave_to_expire().await;
                 return Ok(Ended::Unkillable);
             }
         };
@@ -170,22 +179,29 @@ impl Supervisor<'_> {
         }
         self.asked_to_stop |= self.was_signalled_directly().await;
         let cause = self.cause;
-        if let Some(reason) =
-            summary::failure_reason(status, cause, self.asked_to_stop, self.summary.stop_reason.as_deref())
+        let reason =
+            summary::failure_reason(status, cause, self.asked_to_stop, self.summary.stop_reason.as_deref());
+        if reason.is_none()
+            && let Some(recorded) = self.close_slot().await
         {
-            self.record_failure(&reason, Some(summary::job_exit_code(status))).await;
-        } else if let Some(recorded) = self.close_slot().await {
             self.summary.success_recorded = recorded == Recorded::Yes;
             if recorded == Recorded::Unconfirmed {
                 // The lease may have ended after the job did. A failure code would only make the caller repeat the job.
                 drop(self.guard);
-                flush(self.attempt, self.plan, &self.signals).await;
+                if let Some(attempt) = self.attempt {
+                    tokio::select! {
+                        () = attempt.flush(self.plan.lease.min(RETRY_LIMIT)) => {}
+                        () = self.shutdown.begun(&self.signals) => {}
+                    }
+                }
                 acquire::close(&self.client).await;
                 self.watchdog.send(&Request::Released).await;
                 return Ok(Ended::Exited { status, lost: false, cause });
             }
         }
-        Ok(Ended::Exited { status, lost: self.release().await, cause })
+        let exit_code = Some(summary::job_exit_code(status));
+        let failure = reason.as_deref().map(|reason| JobFailure { reason, exit_code });
+        Ok(Ended::Exited { status, lost: self.finish(failure).await, cause })
     }
 
     /// Records the success of the main process, if the job has a slot.
@@ -193,19 +209,14 @@ impl Supervisor<'_> {
     /// If its leftover processes have timed out, a failure is recorded first, because a closed slot accepts none. The
     /// success then keeps other machines from repeating the job, and `JobStatus::is_failed` recognizes the pair.
     async fn close_slot(&mut self) -> Option<Recorded> {
+        let attempt = self.attempt.as_mut()?;
         if self.cause == Some(Cause::LeftoversTimedOut) {
             let reason = "the job exited with 0, but its remaining processes were terminated at the time limit; only \
                           `run --force` repeats it";
-            self.record_failure(reason, Some(exit::TIMED_OUT)).await;
-        }
-        Some(self.attempt.as_ref()?.succeed(&self.plan.name, &self.guard, &self.signals).await)
-    }
-
-    async fn record_failure(&mut self, reason: &str, exit_code: Option<u8>) {
-        if let Some(attempt) = &mut self.attempt {
-            attempt.fail(&self.plan.name, reason, exit_code, &self.signals).await;
+            attempt.fail(&self.plan.name, reason, Some(exit::TIMED_OUT)).await;
             self.summary.failure = Some(reason.to_owned());
         }
+        Some(attempt.succeed(&self.plan.name, &self.guard, &self.signals).await)
     }
 
     /// Returns the time until which the lock is certain to be held.
@@ -356,6 +367,9 @@ impl Supervisor<'_> {
             return;
         }
         self.asked_to_stop |= asks_to_stop;
+        if received.is_stop_request() {
+            self.shutdown.begin();
+        }
         match received.number {
             number if received.origin == Origin::ShutdownGrace => {
                 if self.lingering {
@@ -437,44 +451,132 @@ impl Supervisor<'_> {
         JobOutcome::Unkillable(process_tree::children().len())
     }
 
-    /// Releases the lock. Returns `true` if it was lost while the job ran.
-    async fn release(self) -> bool {
+    /// Records that the job cannot be killed, and keeps the lock taken until its lease expires.
+    async fn leave_to_expire(self) {
+        let Self { guard, attempt, summary, plan, signals, mut shutdown, .. } = self;
+        // Dropping the guard would release the lock, and closing the client would wait for the guard.
+        std::mem::forget(guard);
+        let Some(mut attempt) = attempt else { return };
+        let reason = summary.failure.insert("the job's processes cannot be killed".to_owned());
+        let record = async {
+            attempt.fail(&plan.name, reason, None).await;
+            attempt.flush(plan.lease.min(RETRY_LIMIT)).await;
+        };
+        let give_up = async {
+            shutdown.begun(&signals).await;
+            sleep(CLOSE_TIMEOUT).await;
+        };
+        tokio::select! {
+            () = record => {}
+            () = give_up => {}
+        }
+    }
+
+    /// Records the failure of the attempt, if any, and releases the lock. Returns `true` if it was lost while the job ran.
+    ///
+    /// Both are retried during an outage. A shutdown closes the client, which soon gives up on a server without replicas.
+    /// A signal does not change the exit code, which belongs to the job.
+    async fn finish(self, failure: Option<JobFailure<'_>>) -> bool {
         let retry_until = self.valid_until().min(clock::now() + RETRY_LIMIT);
-        let Self { guard, client, attempt, mut watchdog, summary, cause, plan, signals, .. } = self;
+        let Self {
+            guard, client, attempt, mut watchdog, summary, cause, plan, signals, mut shutdown, ..
+        } = self;
         let name = &plan.name;
-        let mut lost = cause.is_some_and(Cause::is_loss).then(|| "not renewed in time".to_owned());
-        // Release first. A lease that expires during the flush would look like a loss while the job ran.
-        let released = guard.release().await;
-        let may_wait = flush(attempt, plan, &signals).await;
-        match released {
-            Ok(Outcome::Released | Outcome::StillHeld) => {}
-            Ok(Outcome::Lost(reason)) => {
-                if lost.is_none() {
-                    warn!(target: SCHEDULE, lock = name, "{name} was lost while the job ran: {reason}");
+        let held = guard.held();
+        if let Some(failure) = failure.filter(|_| attempt.is_some()) {
+            summary.failure = Some(failure.reason.to_owned());
+        }
+
+        let close = async || client.close_within(retry_until.since(clock::now()).max(CLOSE_TIMEOUT)).await;
+        let record_tried = CancellationToken::new();
+        let mut record = pin!(maybe_done(record(attempt, failure, plan, &record_tried)));
+        let mut released = None;
+        let release = async {
+            // The next holder would take an attempt without a result for a crash. The release does not wait for the retries
+            // of the record, because a lease that expires meanwhile would look like a loss while the job ran.
+            record_tried.cancelled().await;
+            match *released.insert(release(guard, name).await) {
+                Some(Outcome::Unknown) => {
+                    timeout(retry_until.since(clock::now()), wait_for_server(&client, name)).await.is_ok()
                 }
-                lost = Some(reason.to_string());
-                acquire::close(&client).await;
+                outcome => matches!(outcome, Some(Outcome::Lost(_))),
             }
-            Ok(_) => {
-                warn!(lock = name, "the server has not confirmed the release of {name} yet");
-                // The client retries the release for half of the close timeout. A signal stops the retries
-                // but does not change the exit code, which belongs to the job.
-                let limit = if may_wait { retry_until.since(clock::now()) } else { Duration::ZERO };
+        };
+        let in_order = async {
+            let ((), has_background_release) = join(record.as_mut(), release).await;
+            if has_background_release {
+                close().await;
+            }
+        };
+        let is_overdue = tokio::select! {
+            biased;
+            () = in_order => false,
+            () = shutdown.overdue(&signals) => true,
+        };
+        if is_overdue {
+            // The guard has been dropped, so the client releases the lock in the background, and closing does not report
+            // the hold as lost.
+            let mut closed = pin!(async {
                 tokio::select! {
-                    () = client.close_within(limit * 2) => {}
-                    () = sleep(limit) => {}
-                    _ = next_fatal(&signals) => {}
+                    () = close() => {}
+                    () = interrupted(&signals) => {}
                 }
+            });
+            tokio::select! {
+                biased;
+                () = record => closed.await,
+                () = &mut closed => {}
             }
-            Err(error) => warn!(lock = name, "{error}; {name} is freed when its lease expires"),
+            if !record_tried.is_cancelled() {
+                warn!(target: SCHEDULE, lock = name, "cannot record why {name} failed: the server has not replied");
+            }
         }
         watchdog.send(&Request::Released).await;
-        summary.lost = lost;
+
+        summary.lost = cause.is_some_and(Cause::is_loss).then(|| "not renewed in time".to_owned());
+        if let (Some(Some(Outcome::Lost(reason))), _) | (None, HoldState::Lost(reason)) =
+            (released, held.state())
+        {
+            if summary.lost.is_none() {
+                warn!(target: SCHEDULE, lock = name, "{name} was lost while the job ran: {reason}");
+            }
+            summary.lost = Some(reason.to_string());
+        }
         summary.lost.is_some()
     }
 }
 
-async fn flush(attempt: Option<Attempt>, plan: &Plan, signals: &Signals) -> bool {
-    let Some(attempt) = attempt else { return true };
-    attempt.flush(plan.lease.min(RETRY_LIMIT), signals).await
+/// Records `failure`, cancels `tried`, and then retries any record of the attempt that has not reached the server.
+async fn record(
+    mut attempt: Option<Attempt>,
+    failure: Option<JobFailure<'_>>,
+    plan: &Plan,
+    tried: &CancellationToken,
+) {
+    if let (Some(attempt), Some(JobFailure { reason, exit_code })) = (&mut attempt, failure) {
+        attempt.fail(&plan.name, reason, exit_code).await;
+    }
+    tried.cancel();
+    if let Some(attempt) = attempt {
+        attempt.flush(plan.lease.min(RETRY_LIMIT)).await;
+    }
+}
+
+/// Releases the lock, and warns unless the server confirms that. Returns `None` if the server refuses.
+async fn release(guard: Guard, name: &str) -> Option<Outcome> {
+    let released = guard.release().await;
+    match &released {
+        Ok(Outcome::Unknown) => warn!(lock = name, "the server has not confirmed the release of {name} yet"),
+        Ok(_) => {}
+        Err(error) => warn!(lock = name, "{error}; {name} is freed when its lease expires"),
+    }
+    released.ok()
+}
+
+/// Waits until the server of `name` replies. An open client keeps retrying its releases, whereas a closing one gives up on
+/// a server that is down.
+async fn wait_for_server(client: &Client, name: &str) {
+    while client.inspect(name).await.is_err() {
+        sleep(CONNECT_RETRY_DELAY).await;
+    }
 }
