@@ -4,9 +4,9 @@ use std::cell::Cell;
 
 use leasehold::memory::Store;
 use leasehold::{Client, ErrorKind, Held, Once};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
-use super::{SECOND, ask, check_later, close_during, outcome, today};
+use super::{MINUTE, SECOND, ask, check_later, close_during, outcome, today};
 
 /// Runs `work` under the lock `outer`, which an operator asks to stop after one second. Returns the output of `work`, and
 /// whether it counts as stopped.
@@ -20,7 +20,7 @@ async fn ask_during<W: Future>(
         sleep(SECOND).await;
         ask(&store.client(), "outer").await;
     };
-    let done = tokio::join!(Box::pin(outer.run(work)), operator).0.unwrap();
+    let done = tokio::join!(Box::pin(timeout(MINUTE, outer.run(work))), operator).0.unwrap().unwrap();
     let is_stopped = done.is_stopped();
     (done.output, is_stopped)
 }
