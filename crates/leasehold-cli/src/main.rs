@@ -34,7 +34,6 @@ cfg_select! {
         mod fence;
         mod flock;
         mod generate;
-        mod hand_over;
         mod hold;
         mod inspect;
         mod log;

@@ -5,7 +5,6 @@ use tracing::{info, warn};
 
 use crate::args::Retry;
 use crate::exit::{self, ExitResult, Failure};
-use crate::hand_over::is_hand_over;
 use crate::name::unknown_job;
 use crate::settings::Settings;
 use crate::text::{command_for, shell_word};
@@ -38,7 +37,7 @@ pub(crate) async fn retry(settings: &Settings, Retry { name, slot }: &Retry) -> 
     } else {
         "start the job as usual, or wait a minute if it runs under `leasehold cron`".to_owned()
     };
-    if is_hand_over(&failure) {
+    if failure.is_handed_over() {
         info!(
             lock = name,
             "the run of {name} for {slot} was handed over, and still has its attempt; {advice}"

@@ -7,7 +7,6 @@ use serde::Serialize;
 
 use super::holder::describe;
 use super::success::Success;
-use crate::hand_over::is_hand_over;
 use crate::text::{format_duration, timestamp};
 
 /// The JSON output for a job.
@@ -158,11 +157,11 @@ impl<'a> Attempt<'a> {
 
 /// Returns the job's latest failure. A hand-over counts as one only while it makes the job failed.
 pub(super) fn last_failure(job: &JobStatus) -> Option<&FailedAttempt> {
-    job.last_failure().filter(|failure| job.is_failed() || !is_hand_over(failure))
+    job.last_failure().filter(|failure| job.is_failed() || !failure.is_handed_over())
 }
 
 fn last_hand_over(job: &JobStatus) -> Option<&FailedAttempt> {
-    job.last_failure().filter(|failure| is_hand_over(failure))
+    job.last_failure().filter(|failure| failure.is_handed_over())
 }
 
 /// Returns the states that apply to a job, starting with the most serious one. There is at least one.
@@ -211,7 +210,7 @@ pub(super) fn details(job: &JobStatus) -> Vec<String> {
     }
     if let Some(failure) = last_failure(job) {
         let (time, cause) = match failure.error() {
-            _ if is_hand_over(failure) => {
+            _ if failure.is_handed_over() => {
                 ("stopped", "the run was handed over at a shutdown, but no instance has taken it")
             }
             Some(error) => ("failed ", error),

@@ -26,13 +26,14 @@ use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
 
 use super::attempt::Attempt;
+use super::finish::Hold;
 use super::ipc::Status;
 use super::job::Plan;
 use super::launch::launch;
 use super::shutdown::Shutdown;
 use super::slot;
 use super::summary::{Ended, Summary, job_exit_code};
-use super::supervisor::{self, Hold};
+use super::supervisor;
 use super::{process_tree, sys};
 use crate::acquire::{self, Mode};
 use crate::args::{Cron, Retries};

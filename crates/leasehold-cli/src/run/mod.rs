@@ -22,12 +22,13 @@
 //! the processes that outlive the main process, and `orphans` cleans up after processes that have died.
 //! `slot` starts the attempts of a scheduled job, and `attempt` records their results. `program` checks beforehand
 //! that the job can start, and `shell_line` that `sh` understands it. `witness` tells whether a signal has reached it.
-//! `shutdown` tells when to stop waiting for the server.
+//! `finish` ends the hold, and `shutdown` tells it when to stop waiting for the server.
 
 mod attempt;
 mod command_tag;
 mod cron;
 mod deadlines;
+mod finish;
 mod ipc;
 mod job;
 mod launch;

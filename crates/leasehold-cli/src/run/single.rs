@@ -6,12 +6,13 @@ use std::time::Instant;
 use leasehold::Slot;
 use tracing::{error, info, warn};
 
+use super::finish::Hold;
 use super::job::Plan;
 use super::launch::launch;
 use super::shutdown::Shutdown;
 use super::slot::{self, Entry};
 use super::summary::{self, Summary};
-use super::supervisor::{self, Hold};
+use super::supervisor;
 use super::sys;
 use crate::acquire::{self, AcquireOutcome, Mode};
 use crate::args::Run;

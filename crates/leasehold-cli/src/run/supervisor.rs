@@ -2,30 +2,29 @@
 //! have exited.
 
 use std::os::unix::net::UnixStream;
-use std::pin::pin;
 use std::time::Duration;
 
-use futures_util::future::{join, maybe_done};
-use leasehold::{CancellationToken, Client, Guard, HoldState, Outcome};
+use leasehold::{Client, Guard};
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::signal::Signal;
 use nix::unistd::{Pid, getpgid, getpgrp, getpid};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tracing::{debug, error, info, warn};
 
 use super::attempt::{Attempt, Recorded};
 use super::deadlines::{self, Cause};
+use super::finish::{Hold, JobFailure, RETRY_LIMIT};
 use super::ipc::{Event, HoldId, Request, Status, encode};
 use super::job::{Plan, environment};
 use super::leftovers::{Linger, WARNING_DELAY};
 use super::process_tree;
-use super::shutdown::{Shutdown, interrupted};
+use super::shutdown::Shutdown;
 use super::summary::{self, Ended, Summary};
 use super::witness::Witness;
-use crate::acquire::{self, CLOSE_TIMEOUT, CONNECT_RETRY_DELAY};
+use crate::acquire;
 use crate::clock::{self, BootTime};
 use crate::exit::{self, Failure};
 use crate::log::SCHEDULE;
@@ -33,16 +32,6 @@ use crate::signals::{
     Origin, ReceivedSignal, Signals, lacks_job_control, note_interrupt, resume_group, suspend,
 };
 use crate::text::{describe_stop, format_duration};
-
-/// How long a release or a failure record is retried while the server is unreachable, unless the lease is shorter.
-const RETRY_LIMIT: Duration = Duration::from_secs(30);
-
-/// The lock under which a job runs and, for a scheduled job, its attempt.
-pub(super) struct Hold {
-    pub(super) client: Client,
-    pub(super) guard: Guard,
-    pub(super) attempt: Option<Attempt>,
-}
 
 /// Runs the job, records the result of its attempt, and releases the lock.
 pub(super) async fn run_job(
@@ -135,13 +124,6 @@ enum JobOutcome {
     Exited(Status),
     /// This many processes could not be killed.
     Unkillable(usize),
-}
-
-/// Why an attempt has failed.
-#[derive(Clone, Copy)]
-struct JobFailure<'a> {
-    reason: &'a str,
-    exit_code: Option<u8>,
 }
 
 impl Supervisor<'_> {
@@ -453,130 +435,31 @@ impl Supervisor<'_> {
 
     /// Records that the job cannot be killed, and keeps the lock taken until its lease expires.
     async fn leave_to_expire(self) {
-        let Self { guard, attempt, summary, plan, signals, mut shutdown, .. } = self;
-        // Dropping the guard would release the lock, and closing the client would wait for the guard.
-        std::mem::forget(guard);
-        let Some(mut attempt) = attempt else { return };
-        let reason = summary.failure.insert("the job's processes cannot be killed".to_owned());
-        let record = async {
-            attempt.fail(&plan.name, reason, None).await;
-            attempt.flush(plan.lease.min(RETRY_LIMIT)).await;
-        };
-        let give_up = async {
-            shutdown.begun(&signals).await;
-            sleep(CLOSE_TIMEOUT).await;
-        };
-        tokio::select! {
-            () = record => {}
-            () = give_up => {}
+        let Self { client, guard, attempt, summary, plan, signals, shutdown, .. } = self;
+        let reason = "the job's processes cannot be killed";
+        if attempt.is_some() {
+            summary.failure = Some(reason.to_owned());
         }
+        Hold { client, guard, attempt }.leave_to_expire(reason, plan, &signals, shutdown).await;
     }
 
     /// Records the failure of the attempt, if any, and releases the lock. Returns `true` if it was lost while the job ran.
-    ///
-    /// Both are retried during an outage. A shutdown closes the client, which soon gives up on a server without replicas.
-    /// A signal does not change the exit code, which belongs to the job.
     async fn finish(self, failure: Option<JobFailure<'_>>) -> bool {
-        let retry_until = self.valid_until().min(clock::now() + RETRY_LIMIT);
-        let Self {
-            guard, client, attempt, mut watchdog, summary, cause, plan, signals, mut shutdown, ..
-        } = self;
-        let name = &plan.name;
-        let held = guard.held();
+        let Self { client, guard, attempt, mut watchdog, summary, cause, plan, signals, shutdown, .. } = self;
         if let Some(failure) = failure.filter(|_| attempt.is_some()) {
             summary.failure = Some(failure.reason.to_owned());
         }
-
-        let close = async || client.close_within(retry_until.since(clock::now()).max(CLOSE_TIMEOUT)).await;
-        let record_tried = CancellationToken::new();
-        let mut record = pin!(maybe_done(record(attempt, failure, plan, &record_tried)));
-        let mut released = None;
-        let release = async {
-            // The next holder would take an attempt without a result for a crash. The release does not wait for the retries
-            // of the record, because a lease that expires meanwhile would look like a loss while the job ran.
-            record_tried.cancelled().await;
-            match *released.insert(release(guard, name).await) {
-                Some(Outcome::Unknown) => {
-                    timeout(retry_until.since(clock::now()), wait_for_server(&client, name)).await.is_ok()
-                }
-                outcome => matches!(outcome, Some(Outcome::Lost(_))),
-            }
-        };
-        let in_order = async {
-            let ((), has_background_release) = join(record.as_mut(), release).await;
-            if has_background_release {
-                close().await;
-            }
-        };
-        let is_overdue = tokio::select! {
-            biased;
-            () = in_order => false,
-            () = shutdown.overdue(&signals) => true,
-        };
-        if is_overdue {
-            // The guard has been dropped, so the client releases the lock in the background, and closing does not report
-            // the hold as lost.
-            let mut closed = pin!(async {
-                tokio::select! {
-                    () = close() => {}
-                    () = interrupted(&signals) => {}
-                }
-            });
-            tokio::select! {
-                biased;
-                () = record => closed.await,
-                () = &mut closed => {}
-            }
-            if !record_tried.is_cancelled() {
-                warn!(target: SCHEDULE, lock = name, "cannot record why {name} failed: the server has not replied");
-            }
-        }
+        let loss = Hold { client, guard, attempt }.finish(failure, plan, &signals, shutdown).await;
         watchdog.send(&Request::Released).await;
 
         summary.lost = cause.is_some_and(Cause::is_loss).then(|| "not renewed in time".to_owned());
-        if let (Some(Some(Outcome::Lost(reason))), _) | (None, HoldState::Lost(reason)) =
-            (released, held.state())
-        {
+        if let Some(reason) = loss {
+            let name = &plan.name;
             if summary.lost.is_none() {
                 warn!(target: SCHEDULE, lock = name, "{name} was lost while the job ran: {reason}");
             }
             summary.lost = Some(reason.to_string());
         }
         summary.lost.is_some()
-    }
-}
-
-/// Records `failure`, cancels `tried`, and then retries any record of the attempt that has not reached the server.
-async fn record(
-    mut attempt: Option<Attempt>,
-    failure: Option<JobFailure<'_>>,
-    plan: &Plan,
-    tried: &CancellationToken,
-) {
-    if let (Some(attempt), Some(JobFailure { reason, exit_code })) = (&mut attempt, failure) {
-        attempt.fail(&plan.name, reason, exit_code).await;
-    }
-    tried.cancel();
-    if let Some(attempt) = attempt {
-        attempt.flush(plan.lease.min(RETRY_LIMIT)).await;
-    }
-}
-
-/// Releases the lock, and warns unless the server confirms that. Returns `None` if the server refuses.
-async fn release(guard: Guard, name: &str) -> Option<Outcome> {
-    let released = guard.release().await;
-    match &released {
-        Ok(Outcome::Unknown) => warn!(lock = name, "the server has not confirmed the release of {name} yet"),
-        Ok(_) => {}
-        Err(error) => warn!(lock = name, "{error}; {name} is freed when its lease expires"),
-    }
-    released.ok()
-}
-
-/// Waits until the server of `name` replies. An open client keeps retrying its releases, whereas a closing one gives up on
-/// a server that is down.
-async fn wait_for_server(client: &Client, name: &str) {
-    while client.inspect(name).await.is_err() {
-        sleep(CONNECT_RETRY_DELAY).await;
     }
 }

@@ -141,6 +141,13 @@ impl FailedAttempt {
         self.error.as_deref()
     }
 
+    /// Returns `true` if a scheduler has stopped this run for a shutdown, so that it has used no attempt. That stays so after
+    /// another instance has taken the run, unlike [`JobStatus::is_handed_over`](crate::JobStatus::is_handed_over).
+    #[must_use]
+    pub fn is_handed_over(&self) -> bool {
+        self.attempt.retry == Retry::HandedOver
+    }
+
     /// Returns the exit code, if the work was a program.
     #[must_use]
     pub fn exit_code(&self) -> Option<i32> {
@@ -154,7 +161,7 @@ impl fmt::Display for FailedAttempt {
         let at = timestamp(self.failed_at());
         let who = self.attempt.holder.name().escape_debug().to_string();
         match &self.error {
-            Some(error) if self.attempt.retry == Retry::HandedOver => {
+            Some(error) if self.is_handed_over() => {
                 write!(f, "attempt {number} by {who} was handed over at {at}: {error:?}")
             }
             Some(error) => write!(f, "attempt {number} by {who} failed at {at}: {error:?}"),
