@@ -23,7 +23,7 @@ pub(crate) fn review_hold(context: &Context, record: &Record) {
     ask_to_stop(context, record);
     let lifecycle = context.table().lifecycle;
     let mut usage = record.usage();
-    let is_kept = record.acquired_by.iter().chain(usage.calls()).any(|work| work.continues_in(lifecycle));
+    let is_kept = usage.relying_work().any(|work| work.continues_in(lifecycle));
     // Each phase reviews the hold, but its release must be counted only once.
     if is_kept || usage.is_closing || !record.is_live() {
         return;

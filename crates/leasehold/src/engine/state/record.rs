@@ -35,8 +35,6 @@ pub(crate) struct Record {
     pub(crate) owner: OwnerId,
     /// An acquire request of this owner may still arrive, so the release must leave a tombstone.
     pub(crate) needs_tombstone: bool,
-    /// The work that has acquired the hold. A closing client keeps the hold for as long as that work continues.
-    pub(crate) acquired_by: Option<Arc<Work>>,
     /// The call has found the lock taken before it got this hold.
     pub(crate) has_waited: bool,
     /// The number of a numbered permit plus one, which takes half the space of an `Option<u16>`.
@@ -109,7 +107,6 @@ impl Record {
             keys: spec.keys.clone(),
             owner,
             needs_tombstone: false,
-            acquired_by: None,
             has_waited: false,
             number: None,
             release_delay: release_delay::for_max_wait(spec.max_wait)
@@ -434,7 +431,7 @@ impl Record {
 
     /// Returns the work that has acquired the hold, followed by that of the calls that are running under it.
     pub(crate) fn relying_work(&self) -> Vec<Arc<Work>> {
-        self.acquired_by.iter().chain(self.usage().calls()).cloned().collect()
+        self.usage().relying_work().cloned().collect()
     }
 
     /// Like [`usage`](Self::usage), but only if the client is closing and has yet to end the hold.

@@ -11,6 +11,8 @@ use super::lifecycle::Work;
 pub(crate) struct Usage {
     /// The number of futures and blocking closures that are executing under the hold.
     executing: u32,
+    /// The work that has acquired the hold. A closing client keeps the hold for as long as that work continues.
+    pub(crate) acquired_by: Option<Arc<Work>>,
     /// The work of each running call that relies on the hold.
     calls: Vec<Arc<Work>>,
     /// The client is closing, and ends the hold when no work and no guard is left.
@@ -65,8 +67,9 @@ impl Usage {
         }
     }
 
-    pub(crate) fn calls(&self) -> &[Arc<Work>] {
-        &self.calls
+    /// Returns the work that has acquired the hold, followed by that of the calls that are running under it.
+    pub(crate) fn relying_work(&self) -> impl Iterator<Item = &Arc<Work>> {
+        self.acquired_by.iter().chain(&self.calls)
     }
 
     pub(crate) fn has_work(&self) -> bool {

@@ -451,7 +451,10 @@ impl<'a> Acquisition<'a> {
             .map_err(|_| self.error(BackendError::unexpected_reply("acquire")))?;
         // Only a numbered permit has a number.
         record.set_number(number);
-        record.acquired_by.clone_from(&self.work);
+        // Most holds never need their usage, which is allocated on first use.
+        if let Some(work) = &self.work {
+            record.usage().acquired_by = Some(work.clone());
+        }
         record.has_waited = self.is_blocked;
         // Logged before the hold is in the table. If a `tracing` subscriber panicked after that, the hold would have no
         // guard and be renewed indefinitely.
