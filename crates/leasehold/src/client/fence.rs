@@ -65,9 +65,9 @@ impl Transport for FenceTransport {
             if tokio::runtime::Handle::try_current().is_err() {
                 return Err(with_outcome(ErrorKind::Config, "a fenced call needs a tokio runtime", false));
             }
-            let gives_up_on = |server: &str| engine::has_waited_enough_for(&self.driver.context, server);
+            let patience_left = |downtime| engine::patience_left(&self.driver.context, downtime);
             match router
-                .send_fenced(command, key, &arguments, policy_at, timeout, has_effect, gives_up_on)
+                .send_fenced(command, key, &arguments, policy_at, timeout, has_effect, patience_left)
                 .await
             {
                 Ok(Err(reply)) if Failure::of(&reply) == Failure::SharedReply => {

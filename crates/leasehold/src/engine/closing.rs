@@ -57,6 +57,10 @@ async fn run_phases(driver: &Driver, within: Duration) {
 
     let waiters = cancel_waits(context, Lifecycle::Draining);
     debug!(waiters, "closing");
+    if context.closing_since.set(context.now()).is_ok() {
+        let pings = dead_server::keep_pinging(context.backend.clone(), context.settings.command_timeout);
+        driver.spawn_until_stopped(pings);
+    }
     context.closing.cancel();
     let records = context.table().held_records();
     records.iter().for_each(|record| work::ask_to_stop(context, record));
@@ -99,6 +103,12 @@ async fn wait_for_work(context: &Context, mut end: Pin<&mut Sleep>) {
 fn advance(context: &Context, lifecycle: Lifecycle) {
     cancel_waits(context, lifecycle);
     review_holds(context);
+    // This comes last. Otherwise work that loops over a watch could return, and succeed, just before it loses its hold.
+    if lifecycle == Lifecycle::Closed {
+        let watches = context.watches.lock().close();
+        // Dropping the watches wakes their watchers, so it happens after the mutex is unlocked.
+        drop(watches);
+    }
 }
 
 /// Advances the client to `lifecycle`, and makes the calls that it does not admit fail with `Closed`. Returns the number
@@ -111,11 +121,6 @@ fn cancel_waits(context: &Context, lifecycle: Lifecycle) -> usize {
         table.lifecycle = table.lifecycle.max(lifecycle);
         table.waitlist.refused_by(lifecycle)
     };
-    if lifecycle == Lifecycle::Closed {
-        let watches = context.watches.lock().close();
-        // Dropping the watches wakes their watchers, so it happens after the mutex is unlocked.
-        drop(watches);
-    }
     owners.iter().for_each(|&owner| cancel_wait(context, owner));
     owners.len()
 }

@@ -1,8 +1,7 @@
 //! The settings and state that a client's handles and tasks share.
 
-use std::collections::HashMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -46,8 +45,8 @@ pub(crate) struct Context {
     pub(crate) releases: Arc<PendingReleases>,
     /// Counts the calls that run work, for which `close` waits.
     pub(crate) calls: TaskTracker,
-    /// Since when the closing client has found each server down, by address.
-    pub(super) down_since: Mutex<HashMap<String, Moment>>,
+    /// When `close` was first called.
+    pub(super) closing_since: OnceLock<Moment>,
     /// Cancelled when `close` is called.
     pub(super) closing: CancellationToken,
     /// Part of every owner ID, by which the client recognizes its own owners in replies and push messages.
@@ -119,7 +118,7 @@ impl Context {
             clock,
             releases,
             calls: TaskTracker::new(),
-            down_since: Mutex::default(),
+            closing_since: OnceLock::new(),
             closing: CancellationToken::new(),
             client_id,
             // The random numbers only add jitter to delays. Half of the client's UUID gives each client its own seed.

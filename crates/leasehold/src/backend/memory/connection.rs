@@ -218,6 +218,13 @@ impl Backend for Connection {
         if self.link.is_connected() { None } else { Some(Box::pin(self.connected(timeout))) }
     }
 
+    fn downtime(&self, _: &Keys) -> Option<Duration> {
+        self.store.step(|State { shared, .. }| {
+            let client = shared.clients.get(&self.client).filter(|_| self.is_disconnected())?;
+            Some(shared.now.since(client.unreachable_since))
+        })
+    }
+
     fn subscribe<'a>(&'a self, _: &'a Keys, _: Duration) -> Option<Call<'a, ()>> {
         None
     }

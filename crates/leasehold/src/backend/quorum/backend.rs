@@ -227,6 +227,19 @@ impl Backend for Quorum {
         }))
     }
 
+    /// A quorum is down while fewer than a majority of its servers are up.
+    fn downtime(&self, keys: &Keys) -> Option<Duration> {
+        let of_member =
+            |member: &Member| member.backend().map_or(Some(Duration::MAX), |it| it.downtime(keys));
+        let mut downtimes: Vec<_> = self.state.members.iter().map(of_member).collect();
+        downtimes.sort_unstable();
+        downtimes[self.state.majority - 1]
+    }
+
+    async fn ping(&self, timeout: Timeout) {
+        join_all(self.backends(self.state.all()).map(|backend| backend.ping(timeout))).await;
+    }
+
     fn try_admit(&self, keys: &Keys, priority: Priority) -> bool {
         self.admitting_server(keys).is_none_or(|backend| backend.try_admit(keys, priority))
     }
@@ -322,7 +335,9 @@ impl Backend for Quorum {
     }
 
     async fn close(&self, timeout: Duration) {
-        if !timeout.is_zero() {
+        // Without a majority, the client has waited for the releases already.
+        let is_down = self.state.probe_key().is_ok_and(|keys| self.downtime(&keys).is_some());
+        if !timeout.is_zero() && !is_down {
             // Otherwise a slow server would keep a hold for its lease, or a queue entry for a minute.
             let _ = tokio::time::timeout(CLEANUP_GRACE, self.state.cleanups.closed()).await;
         }

@@ -39,10 +39,7 @@ async fn retry_while_unknown<T, F: Future<Output = Result<T, BackendError>>>(
     let mut unknown_since = None;
     loop {
         let sent = context.now();
-        if let Err(error) = dead_server::ensure_worth_trying(context, keys) {
-            return Err(BackendError { may_have_run: unknown_since.is_some(), ..error });
-        }
-        let error = match request(attempt).await {
+        let error = match dead_server::unless_given_up(context, keys, || request(attempt)).await {
             Ok(reply) => return Ok(reply),
             Err(error) => error,
         };
@@ -50,10 +47,11 @@ async fn retry_while_unknown<T, F: Future<Output = Result<T, BackendError>>>(
         // `may_have_run` is false only if the request certainly had no effect.
         unknown_since = unknown_since.or(error.may_have_run.then_some(sent));
         let persists = unknown_since.is_some_and(|since| context.now().since(since) < persistence);
-        if !(error.is_temporary() && (may_retry(attempt) || persists)) {
+        let is_retried = error.is_temporary() && (may_retry(attempt) || persists);
+        if !is_retried || dead_server::ensure_worth_trying(context, keys).is_err() {
             return Err(BackendError { may_have_run: unknown_since.is_some(), ..error });
         }
-        context.back_off(attempt).await;
+        dead_server::back_off(context, keys, attempt).await;
         attempt += 1;
     }
 }

@@ -87,19 +87,22 @@ pub(crate) async fn slot_request_while_held(
     let backend = context.backend.require_extended()?;
     let timeout = context.settings.command_timeout;
     let started = context.now();
+    let keys = &record.keys;
+    // A success keeps waiting for a server that is down, because the job could otherwise repeat.
+    let outlasts_server = matches!(op, SlotOp::Succeed { .. });
     let mut attempt = 0_u32;
     let mut may_have_run = false;
     let error = loop {
         if let Err(error) = loss::ensure_held(context, record) {
             break error;
         }
-        // A success keeps waiting for a server that is down, because the job could otherwise repeat.
-        if !matches!(op, SlotOp::Succeed { .. })
-            && let Err(error) = dead_server::ensure_worth_trying(context, &record.keys)
-        {
-            break error.into();
-        }
-        match backend.slot(SlotRequest { keys: &record.keys, op }, timeout).await {
+        let send = || backend.slot(SlotRequest { keys, op }, timeout);
+        let result = if outlasts_server {
+            send().await
+        } else {
+            dead_server::unless_given_up(context, keys, send).await
+        };
+        match result {
             Ok(SlotReply::Records(records)) => return Ok(records),
             Ok(SlotReply::NotHeld(found)) => {
                 // Marks the hold as lost, notifies its observers and queues its release.
@@ -111,12 +114,15 @@ pub(crate) async fn slot_request_while_held(
                 may_have_run |= error.may_have_run;
                 // Besides temporary errors, this retries a refused login, which often lasts only while a password is
                 // being changed.
-                if !error.may_recover() {
+                let is_given_up =
+                    !outlasts_server && dead_server::ensure_worth_trying(context, keys).is_err();
+                if !error.may_recover() || is_given_up {
                     break error.into();
                 }
             }
         }
-        context.back_off(attempt).await;
+        // If this ends early, the next attempt of a success spends its timeout waiting for a connection.
+        dead_server::back_off(context, keys, attempt).await;
         attempt = attempt.saturating_add(1);
     };
     Err(context.annotate(error.with_may_have_run(may_have_run), &record.keys, phase(op), started))

@@ -138,6 +138,13 @@ impl RedisNode {
         self.state.links.pick(Link::Background).is_some()
     }
 
+    /// Returns for how long the server has not replied, if it has no responsive connection and the node is not closed.
+    pub(crate) fn unresponsive_for(&self) -> Option<Duration> {
+        let NodeState { links, clock, closed, .. } = &*self.state;
+        (!self.is_usable() && !closed.is_cancelled())
+            .then(|| clock.now().since(links.next_reply_due().unwrap_or_default()))
+    }
+
     /// See [`ShardStatus::replicas`].
     pub(crate) fn required_replicas(&self) -> Option<u32> {
         let replicas = &self.state.process().replicas;
@@ -383,6 +390,17 @@ impl Backend for RedisNode {
         Some(Box::pin(gate::wait(state, link, timeout)))
     }
 
+    fn downtime(&self, _: &Keys) -> Option<Duration> {
+        self.unresponsive_for()
+    }
+
+    async fn ping(&self, timeout: Timeout) {
+        let state = &*self.state;
+        let Some(session) = state.links.pick(Link::Background) else { return state.links.hurry() };
+        let timeout = Timeout { overdue_after: state.adapt(timeout.overdue_after), ..timeout };
+        let _ = state.links.send(&session, "PING", Vec::new(), timeout).await;
+    }
+
     fn try_admit(&self, _: &Keys, priority: Priority) -> bool {
         self.state.admission.try_admit(self.state.links.nearest(), priority)
     }
@@ -461,6 +479,8 @@ impl Backend for RedisNode {
     }
 
     async fn close(&self, timeout: Duration) {
+        // The connections wait for outstanding replies, which a silent server does not send.
+        let timeout = if self.is_usable() { timeout } else { Duration::ZERO };
         self.state.closed.cancel();
         let tasks = std::mem::take(&mut *self.tasks.lock());
         let deadline = tokio::time::Instant::now() + timeout;

@@ -11,6 +11,7 @@
 //! - At most three attempts run in parallel. The next starts after 2 to 3 s if a connection has stalled, and otherwise
 //!   after 6 to 9 s. After a refused attempt, which suggests a restart, it starts after 10 to 15 s.
 //! - If the host has stopped answering altogether, one more attempt starts as soon as it [answers again](reachability).
+//! - A closing client has little time, so it shortens the delay after a refused attempt.
 //!
 //! The same task keeps a connection for fenced commands open. [`Role::Fence`] lists the differences.
 
@@ -324,6 +325,8 @@ impl Supervisor<'_> {
         let mut attempts = FuturesUnordered::from_iter([attempt(!links.was_connected())]);
         let mut next_attempt = Instant::now() + redial.head_start(head_start);
         let mut reported_refusal = false;
+        // The latest attempt has failed without a timeout or a refused login, so repeating it early is cheap.
+        let mut is_unreachable = false;
         let probes_host = self.serves_locks() && self.link == Link::Background && links.was_connected();
         // Fused, so that it completes at most once in each series.
         let mut host_returned = Box::pin(reachability::answer_after_silence(state)).fuse();
@@ -341,6 +344,10 @@ impl Supervisor<'_> {
                     }
                     attempts.push(attempt(false));
                     next_attempt = Instant::now() + redial.head_start(head_start);
+                    continue;
+                }
+                () = links.until_hurried(), if attempts.is_empty() && is_unreachable => {
+                    next_attempt = Instant::now();
                     continue;
                 }
                 () = sleep_until(next_attempt).then(|()| self.wait_for_locks()), if attempts.len() < max_attempts => {
@@ -368,6 +375,7 @@ impl Supervisor<'_> {
                 // Prompts a recheck, through which sleeping waiters get the error.
                 state.push.reconnected.notify_one();
             }
+            is_unreachable = error.kind == BackendErrorKind::Unavailable;
             let is_unusable = error.kind == BackendErrorKind::Unsupported && !links.was_connected();
             links.note_failed_attempt(self.link, error);
             if attempts.is_empty() {

@@ -73,10 +73,11 @@ impl Router {
         is_counted || in_cluster.unwrap_or_else(|| self.routes.sentinels.borrow().most_replicas()) > 0
     }
 
-    /// Returns the address of the primary that stores `key`, if that [is down](Backend::is_down).
-    pub(super) fn address_if_down(&self, key: &[u8]) -> Option<String> {
+    /// Returns the primary that stores `key`, if it has a [downtime](Backend::downtime), together with that time.
+    pub(super) fn primary_if_down(&self, key: &[u8]) -> Option<(Arc<RedisNode>, Duration)> {
         let node = self.routes.map.borrow().owner_of_key(key)?.opened()?.clone();
-        (!node.is_usable() && !self.has_replicas(key)).then(|| node.address().to_owned())
+        let downtime = node.unresponsive_for().filter(|_| !self.has_replicas(key))?;
+        Some((node, downtime))
     }
 }
 
@@ -250,8 +251,13 @@ impl Backend for Router {
             && self.has_replicas(keys.name().as_bytes())
     }
 
-    fn is_down(&self, keys: &Keys) -> bool {
-        self.address_if_down(keys.name().as_bytes()).is_some()
+    fn downtime(&self, keys: &Keys) -> Option<Duration> {
+        self.primary_if_down(keys.name().as_bytes()).map(|(_, downtime)| downtime)
+    }
+
+    async fn ping(&self, timeout: Timeout) {
+        let primaries = self.routes.map.borrow().primaries();
+        join_all(primaries.iter().filter_map(|shard| shard.opened()).map(|node| node.ping(timeout))).await;
     }
 
     fn note_vanished_hold(&self, keys: &Keys) {

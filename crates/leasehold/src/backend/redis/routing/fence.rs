@@ -8,11 +8,12 @@ use fred::types::Value;
 
 use super::backend::Router;
 use super::redirect::{Limit, Migration, route};
-use crate::backend::api::{BackendError, BackendErrorKind, Redirect, Result};
+use crate::backend::api::{Backend as _, BackendError, BackendErrorKind, Redirect, Result};
 use crate::backend::redis::codec::cluster;
 use crate::backend::redis::codec::error::{Failure, code};
 use crate::backend::redis::node::backend::RedisNode;
 use crate::backend::redis::node::fence::{FencedCall, FencedReply};
+use crate::base::Moment;
 
 /// How long a call without a timeout of its own waits for a primary. That outlasts a failover with default settings.
 const MAX_WAIT: Duration = Duration::from_secs(60);
@@ -24,7 +25,7 @@ impl Router {
     /// Sends a command to the primary of `key`. It is sent again only if it has certainly not run.
     ///
     /// A reply for which `has_effect` is `true` waits for the replicas. A `timeout` covers the whole call. While the
-    /// primary is down, `gives_up_on` receives its address, and can end the call sooner.
+    /// primary is down, `patience_left` receives its downtime, and can limit the further wait for it.
     #[expect(clippy::too_many_arguments, reason = "all but one are those of `Transport::send`")]
     pub(crate) async fn send_fenced(
         &self,
@@ -34,7 +35,7 @@ impl Router {
         policy_at: Option<usize>,
         timeout: Option<Duration>,
         has_effect: fn(&Value) -> bool,
-        gives_up_on: impl Fn(&str) -> bool,
+        patience_left: impl Fn(Duration) -> Option<Duration>,
     ) -> Result<FencedReply> {
         let connector = &self.routes.connector;
         let deadline = timeout.map(|timeout| connector.now() + timeout);
@@ -42,11 +43,17 @@ impl Router {
         let mut place = None;
         let mut failures = 0_u32;
         loop {
-            if let Some(server) = self.address_if_down(key).filter(|server| gives_up_on(server)) {
-                return Err(BackendError::given_up(&server));
-            }
             let started = connector.now();
-            let connect_by = give_up_at.min(started + ATTEMPT);
+            let mut patient_until = Moment::NEVER;
+            if let Some((primary, downtime)) = self.primary_if_down(key)
+                && let Some(left) = patience_left(downtime)
+            {
+                if left.is_zero() {
+                    return Err(BackendError::given_up(primary.address()));
+                }
+                patient_until = started + left;
+            }
+            let connect_by = give_up_at.min(started + ATTEMPT).min(patient_until);
             // A large write on a slow link must keep its turn.
             let send_by = if place.is_some() { give_up_at } else { connect_by };
             let result = self
@@ -70,7 +77,7 @@ impl Router {
             if place.is_none() || retry_at >= give_up_at {
                 return result;
             }
-            let delay = connector.background.clock().sleep_until(retry_at);
+            let delay = connector.background.clock().sleep_until(retry_at.min(patient_until));
             // The next attempt fails at once if the client has closed.
             self.routes.closed.run_until_cancelled(delay).await;
             failures = failures.saturating_add(1);
