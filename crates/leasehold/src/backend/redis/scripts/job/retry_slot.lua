@@ -27,7 +27,7 @@ local function grant(record, number)
   if is_requested(parse_attempt(record.failure)) then
     -- <time> <number> <owner> <ID> <slot> <metadata>|<who>. The identity is the owner, the ID and the slot.
     local time, identity, metadata, who = string.match(record.failure, '^(%d+) %d+ (%S+ %d+ %S+) ([^|]*)(.*)$')
-    local items = string.gsub(metadata, ' [reg]%d+', '') .. ' g' .. request.number
+    local items = string.gsub(metadata, ' [regh]%d+', '') .. ' g' .. request.number
     record.failure = table.concat({time, number, identity, items .. who}, ' ')
   end
 end

@@ -8,7 +8,6 @@ use super::step::{Caller, SlotKind, Step};
 use super::stores::Stores;
 use crate::backend::api::{SlotOp, Worker};
 use crate::base::ServerTime;
-use crate::job_records::attempt::Retry;
 use crate::job_records::fixed_slot::{FixedSlot, KEEP_JOB};
 use crate::job_records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, Success, zone_rules};
 use crate::{Schedule, Slot};
@@ -34,6 +33,7 @@ pub(super) struct Runner {
     /// One of each slot that a step has used.
     slots: Vec<FixedSlot>,
     last_request: Option<StartRequest>,
+    last_failure: Option<(FixedSlot, FailedAttempt)>,
     started: Vec<(StartRequest, SlotAttempt)>,
     /// The job's record after the previous step.
     job: Option<JobStatus>,
@@ -50,6 +50,7 @@ impl Runner {
             usual_kind,
             slots: Vec::new(),
             last_request: None,
+            last_failure: None,
             started: Vec::new(),
             job: None,
             pause: None,
@@ -90,14 +91,17 @@ impl Runner {
                 let slot = self.slot(caller);
                 self.send(SlotOp::Succeed { slot: &slot, worker: self.worker(caller) }).await?;
             }
-            Step::Fail { age, was_stopped } => {
+            Step::Fail { age, retry } => {
                 let Some((request, mut attempt)) = self.attempt(age) else { return Ok(()) };
-                if was_stopped {
-                    attempt.retry = Retry::Stopped;
-                }
+                attempt.retry = retry.unwrap_or(attempt.retry);
                 let failure =
                     FailedAttempt { attempt, error: Some("no mail".to_owned()), exit_code: Some(3) };
                 self.send(SlotOp::Fail { slot: &request.slot, failure: &failure }).await?;
+                self.last_failure = Some((request.slot, failure));
+            }
+            Step::RepeatFail => {
+                let Some((slot, failure)) = self.last_failure.clone() else { return Ok(()) };
+                self.send(SlotOp::Fail { slot: &slot, failure: &failure }).await?;
             }
             Step::Stop { age } => {
                 let Some((_, attempt)) = self.attempt(age) else { return Ok(()) };

@@ -6,6 +6,7 @@ use proptest::bool::weighted;
 use proptest::prelude::*;
 use proptest::sample::select;
 
+use crate::job_records::attempt::Retry;
 use crate::job_records::fixed_slot::Rules;
 
 /// The slots that a caller uses.
@@ -48,8 +49,10 @@ pub(super) enum Step {
     SucceedAtOnce(Caller),
     Fail {
         age: usize,
-        was_stopped: bool,
+        /// Replaces the attempt's own rule, after a request to stop or for a hand-over.
+        retry: Option<Retry>,
     },
+    RepeatFail,
     Stop {
         age: usize,
     },
@@ -100,7 +103,10 @@ fn steps() -> impl Strategy<Value = Step> {
         1 => Just(Step::RepeatStart),
         6 => ages().prop_map(|age| Step::Succeed { age }),
         1 => callers().prop_map(Step::SucceedAtOnce),
-        7 => (ages(), weighted(0.1)).prop_map(|(age, was_stopped)| Step::Fail { age, was_stopped }),
+        7 => (ages(), weighted(0.1))
+            .prop_map(|(age, was_stopped)| Step::Fail { age, retry: was_stopped.then_some(Retry::Stopped) }),
+        4 => ages().prop_map(hand_over),
+        2 => Just(Step::RepeatFail),
         3 => ages().prop_map(|age| Step::Stop { age }),
         6 => ages().prop_map(|age| Step::Retry { age }),
         5 => (callers(), any::<bool>()).prop_map(|(caller, replaces)| Step::Register { caller, replaces }),
@@ -110,7 +116,25 @@ fn steps() -> impl Strategy<Value = Step> {
     ]
 }
 
+fn hand_over(age: usize) -> Step {
+    Step::Fail { age, retry: Some(Retry::HandedOver) }
+}
+
+/// Returns a hand-over between its start and that of its successor, with steps that race with it. Single steps would rarely
+/// form such a sequence.
+fn hand_overs() -> impl Strategy<Value = Vec<Step>> {
+    let races = || {
+        let steps = &[Step::Stop { age: 0 }, Step::Retry { age: 0 }, Step::RepeatFail, Step::LoseData];
+        proptest::collection::vec(select(steps), 0..2)
+    };
+    (callers(), races(), races(), races()).prop_map(|(caller, before, after, later)| {
+        let start = vec![Step::Acquire, Step::Start { caller, is_late: false }];
+        [start.clone(), before, vec![hand_over(0)], after, start, later].concat()
+    })
+}
+
 /// Returns programs, each with the usual kind of its slots.
 pub(super) fn programs() -> impl Strategy<Value = (SlotKind, Vec<Step>)> {
-    (kinds(), proptest::collection::vec(steps(), 1..60))
+    let parts = prop_oneof![20 => steps().prop_map(|step| vec![step]), 1 => hand_overs()];
+    (kinds(), proptest::collection::vec(parts, 1..60).prop_map(|parts| parts.concat()))
 }
