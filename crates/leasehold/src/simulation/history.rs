@@ -60,6 +60,15 @@ impl History {
         self.begin_at(self.world.now(), process, lock, share)
     }
 
+    /// Records the acquisition by which a loop has got `held`. Its start is unknown, so it counts from the longest time
+    /// for which a fault can pause a process between a grant and its work.
+    pub(super) fn begin_for_loop(&self, process: &Process, held: &Held) -> Operation {
+        let started = self.world.now().saturating_sub(Duration::from_secs(20));
+        let mut operation = self.begin_at(started, process, held.lock(), Share::LOCK);
+        operation.acquired(held);
+        operation
+    }
+
     fn begin_at(&self, started: Duration, process: &Process, lock: &str, share: Share) -> Operation {
         let id = format!("{}.{}", process.name, self.lines.lock().len());
         self.record(started, &id, Event::Acquire { lock: lock.to_owned(), share: share.0, of: share.1 });

@@ -87,7 +87,7 @@ fn run_seeds(seeds: Range<u64>) {
     }
 }
 
-/// Every random run also checks that no slot runs again after its success.
+/// Every random run also checks that no slot runs again after its success, and no attempt unless it was handed over.
 #[test]
 fn random_faults_preserve_mutual_exclusion() {
     run_seeds(0..4);

@@ -120,7 +120,7 @@ fn close_warns_of_a_lost_hold_unless_it_is_a_leadership() {
             tokio::time::sleep(SECOND).await;
             rig.client.close_within(LEASE).await;
         };
-        join!(working.run("me", |_| std::future::pending::<()>()), close, holder).0.unwrap_err();
+        join!(working.run("me", |_| std::future::pending::<Result<(), String>>()), close, holder).0.unwrap();
         assert_eq!(logged(), [2, 2]);
     });
 }

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::select_all;
 use leasehold_testkit::Event;
-use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::plan::{Link, Plan, Waiting};
 use super::protection::Protection;
+use super::steps::{Origin, WorkStarts};
 use super::workload::{Shared, Worker};
 use crate::simulation::history::History;
 use crate::simulation::ms;
@@ -19,8 +20,9 @@ use crate::{Ack, AnyClient, Client, ClientBuilder, QuorumClient};
 const PROCESSES: usize = 3;
 const WORKERS_PER_PROCESS: usize = 3;
 
-/// How long a process that is replaced waits for work to start, so that it can close its client during that work.
-const WAIT_FOR_WORK: Duration = Duration::from_secs(3);
+/// How long a deployment waits for work to start, so that it can close a client during that work. The scheduled job runs
+/// once in this time.
+const WAIT_FOR_WORK: Duration = Duration::from_secs(5);
 
 /// How long a process lives after closing its client. Work that has outlasted the limit continues meanwhile.
 const EXIT_DELAY: Duration = Duration::from_secs(1);
@@ -36,7 +38,7 @@ pub(super) struct Member {
     pub(super) link: Link,
     pub(super) polls: bool,
     tasks: Vec<JoinHandle<()>>,
-    work_starts: Arc<Notify>,
+    work_starts: Arc<WorkStarts>,
 }
 
 pub(super) struct Fleet {
@@ -113,6 +115,7 @@ impl Fleet {
         let worker = || Worker::new(&self.shared, &process, link, &client, single.as_ref(), &work_starts);
         let mut tasks: Vec<_> = (0..WORKERS_PER_PROCESS).map(|_| process.spawn(worker().run())).collect();
         tasks.push(process.spawn(worker().run_schedule()));
+        tasks.push(process.spawn(worker().run_election()));
         if self.plan.has_default_lease() {
             tasks.push(process.spawn(worker().run_long_holds()));
         }
@@ -159,16 +162,26 @@ impl Fleet {
         self.add().await;
     }
 
-    /// Starts a process, and lets a random other one close its client and exit, as in a rolling deployment.
+    /// Starts a process, and lets another close its client and exit, as in a rolling deployment. That is the first one to
+    /// start work of a random kind.
     pub(super) async fn close_and_replace(&mut self) {
         let mut rng = self.world.rng();
-        let Member { process, client, work_starts, .. } =
-            self.members.remove(rng.usize(..self.members.len()));
-        let limit = rng.choice([Duration::ZERO, ms(30), ms(300), Duration::from_secs(10)]).unwrap();
+        let origin =
+            if let Layout::Quorum(_) = self.plan.layout { Origin::Guard } else { Origin::random(&mut rng) };
+        let starts = select_all(self.members.iter().map(|member| Box::pin(member.work_starts.next(origin))));
+        let first = timeout(WAIT_FOR_WORK, starts).await.map(|((), index, _)| index);
+        let Member { process, client, .. } =
+            self.members.remove(first.unwrap_or_else(|_| rng.usize(..self.members.len())));
+        // With a medium limit, the phases of closing begin during the work.
+        let limit = match rng.u8(..8) {
+            0 => Duration::ZERO,
+            1 => ms(30),
+            2 => Duration::from_secs(10),
+            _ => ms(rng.u64(200..600)),
+        };
         let history = self.shared.history.clone();
         let world = self.world.clone();
         self.shutdowns.push(process.clone().spawn(async move {
-            let _ = timeout(WAIT_FOR_WORK, work_starts.notified()).await;
             sleep(ms(rng.u64(..40))).await;
             process.note_closing(world.now() + limit * 4 / 5);
             history.note(Event::Closing { process: process.name.clone() });
@@ -207,7 +220,10 @@ impl Fleet {
         }
         // Spawned work outlives its caller, and may still be acquiring a lock.
         for member in &self.members {
-            member.client.lock("any").unwrap().driver.context.spawned.finished().await;
+            let calls = member.client.lock("any").unwrap().driver.context.calls.clone();
+            while !calls.is_empty() {
+                sleep(ms(50)).await;
+            }
         }
     }
 }

@@ -10,6 +10,7 @@ mod planned;
 mod protection;
 mod rush;
 mod slots;
+mod steps;
 mod stops;
 mod surge;
 mod traffic;
@@ -34,8 +35,8 @@ use super::world::{Deployment, Layout, Trace, World};
 /// How long faults are injected.
 const FAULT_TIME: Duration = Duration::from_secs(40);
 
-/// How often a client is closed and replaced in a run without faults.
-const CLOSE_INTERVAL: Duration = Duration::from_secs(4);
+/// The pause before each client is closed and replaced in a run without faults.
+const CLOSE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The time after the last fault in which a client must have recovered. It notices a dead connection at its next ping,
 /// after at most 30 s, and may then wait for up to 15 s before it connects.
@@ -50,11 +51,13 @@ pub(super) struct Report {
     plan: Plan,
     holds: usize,
     failovers: usize,
+    hand_overs: usize,
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} holds and {} failovers with {:?}", self.holds, self.failovers, self.plan)
+        let Self { holds, failovers, hand_overs, plan, .. } = self;
+        write!(f, "{holds} holds, {failovers} failovers and {hand_overs} hand-overs of runs with {plan:?}")
     }
 }
 
@@ -94,6 +97,8 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
     fleet.check_schedule(faults_ended).await;
     let finished = timeout(plan.progress_limit() * 2, fleet.finish_work()).await;
     let recorded = history.check(&plan.rules());
+    // A scheduler catches the panics of its work, which include those of the checks.
+    assert_eq!(Trace::current().count("the work panicked"), 0, "a check has failed in a scheduled run");
     assert!(finished.is_ok(), "a call did not return after the faults had ended");
     if plan.severity == Severity::None {
         let losses: Vec<_> =
@@ -144,6 +149,7 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
         plan,
         holds: recorded.holds().len(),
         failovers: failovers(),
+        hand_overs: Trace::current().count("is handed over"),
     }
 }
 

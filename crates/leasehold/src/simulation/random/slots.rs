@@ -9,7 +9,7 @@ use crate::{Held, Once, Ran};
 
 #[derive(Default)]
 struct SlotRuns {
-    /// The numbers of the attempts that have started.
+    /// The numbers of the attempts that have started, except for those that may have been handed over.
     attempts: BTreeSet<u32>,
     /// The owner and the token of each run whose work succeeded.
     successes: BTreeSet<(String, u64)>,
@@ -31,13 +31,19 @@ impl SlotLog {
         access(self.slots.lock().entry(slot.to_owned()).or_default())
     }
 
-    /// Checks that no attempt starts twice, and none after a recorded success.
+    /// Checks that no attempt starts twice unless it was handed over, and none after a recorded success.
     pub(super) fn note_attempt(&self, held: &Held) {
         let attempt = held.slot_attempt().unwrap();
         let slot = attempt.slot();
         let number = attempt.number();
         let is_allowed = self.with_slot(&slot, |runs| runs.attempts.insert(number) && !runs.is_closed);
         assert!(is_allowed || !self.plan.keeps_data(), "attempt {number} ran again in {slot}");
+    }
+
+    /// Allows one more start of an attempt whose work returns because it has seen that its client is closing.
+    pub(super) fn note_hand_over(&self, held: &Held) {
+        let attempt = held.slot_attempt().unwrap();
+        self.with_slot(&attempt.slot(), |runs| runs.attempts.remove(&attempt.number()));
     }
 
     pub(super) fn note_success(&self, held: &Held) {

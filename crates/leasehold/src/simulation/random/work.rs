@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
-use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
+use super::steps::{Ending, Origin, Steps, WorkStarts};
 use crate::simulation::busy::BusyCheck;
 use crate::simulation::history::{History, Operation, Scope, Share, tolerate};
 use crate::simulation::ms;
 use crate::simulation::world::{Process, World};
-use crate::{Error, ErrorKind, Guard, Held, Lock, RwLock, Semaphore};
+use crate::{AnyClient, Error, ErrorKind, Guard, Held, Lock, RwLock, Semaphore};
 
 /// The time between two steps of a helper that watches the cancellation token.
 const STEP_INTERVAL: Duration = ms(40);
@@ -55,11 +55,12 @@ pub(super) struct Caller {
     pub(super) world: World,
     pub(super) history: History,
     pub(super) process: Process,
+    pub(super) client: AnyClient,
     pub(super) primitive: Primitive,
     /// The lock that spawned work acquires in addition. No call waits for another lock while it holds this one.
     pub(super) further_lock: Lock,
     /// Notified when work is about to start.
-    pub(super) work_starts: Arc<Notify>,
+    pub(super) work_starts: Arc<WorkStarts>,
 }
 
 impl Caller {
@@ -68,13 +69,14 @@ impl Caller {
         let mut operation = self.history.begin(&self.process, self.primitive.name(), share);
         let guard = tolerate(check.run(self.primitive.acquire(share)).await)?;
         operation.acquired(&guard);
-        self.work_starts.notify_waiters();
+        self.work_starts.notify(Origin::Guard);
         let mut rng = self.world.rng();
         // Some work lasts through several renewals.
         let longest = if rng.u8(..5) == 0 { 2_500 } else { 300 };
         let duration = ms(rng.u64(1..longest));
         let patience = self.patience(duration);
-        let result = match rng.u8(..6) {
+        let result = match rng.u8(..9) {
+            6..=8 => timeout(patience, self.run_steps(guard, operation, rng.bool())).await,
             4 | 5 => timeout(patience, self.run_spawned_with_further_lock(guard, operation, duration)).await,
             0 => timeout(patience, self.run_spawned(guard, operation, duration)).await,
             1 => timeout(patience, self.run_with_helper(guard, operation, duration)).await,
@@ -99,6 +101,24 @@ impl Caller {
             this.send_statement(operation, duration)
         };
         tolerate(guard.run_spawned(work).await).map(drop)
+    }
+
+    /// Checks that the call counts as stopped exactly if its work has seen a request.
+    async fn run_steps(&self, guard: Guard, mut operation: Operation, is_spawned: bool) -> Option<()> {
+        let steps = Steps::new(&self.world, &self.history, &self.process, &self.client, Origin::Guard);
+        let work = async move |held: Held| {
+            operation.begin_work();
+            steps.run(&held, &operation).await
+        };
+        let done = tolerate(if is_spawned { guard.run_spawned(work).await } else { guard.run(work).await })?;
+        match done.output {
+            Ending::Finished => assert!(!done.is_stopped(), "finished work counts as stopped"),
+            Ending::SawClosing | Ending::SawOperator => {
+                assert!(done.is_stopped(), "stopped work has succeeded")
+            }
+            Ending::Interrupted => {}
+        }
+        Some(())
     }
 
     /// The client may begin to close before, during or after the work's own acquisition.

@@ -8,7 +8,6 @@ use std::task::Poll;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::calls::Call;
@@ -16,6 +15,7 @@ use super::fenced::FencedWrites;
 use super::plan::{Link, Plan, Severity};
 use super::rush::Rush;
 use super::slots::SlotLog;
+use super::steps::{Ending, Origin, Steps, WorkStarts};
 use super::stops::StopLog;
 use super::work::{Caller, Primitive};
 use crate::simulation::busy::BusyCheck;
@@ -35,6 +35,9 @@ pub(super) const NAMES: [&str; 10] =
     [LOCKS[0], LOCKS[1], LOCKS[2], JOBS[0], JOBS[1], "rw", "permits", NUMBERS, "leader", "barrier"];
 
 pub(super) const NUMBERS: &str = "numbers";
+
+/// The election whose candidates run a loop.
+const LOOP_LEADER: &str = "loop leader";
 
 const PERMITS: u32 = 3;
 
@@ -77,7 +80,7 @@ pub(super) struct Worker {
     /// `None` for a quorum, which has only exclusive locks.
     client: Option<Client>,
     /// Notified when a worker of the process is about to start work.
-    work_starts: Arc<Notify>,
+    work_starts: Arc<WorkStarts>,
     /// Whether the current call has been left unpolled for a while.
     was_paused: Arc<AtomicBool>,
     rng: fastrand::Rng,
@@ -90,7 +93,7 @@ impl Worker {
         link: Link,
         any: &AnyClient,
         client: Option<&Client>,
-        work_starts: &Arc<Notify>,
+        work_starts: &Arc<WorkStarts>,
     ) -> Self {
         let rng = shared.world.rng();
         Self {
@@ -142,16 +145,64 @@ impl Worker {
         let Some(client) = &self.client else { return };
         let slot = Slot::cron(Schedule::new("*/5 * * * * *", "UTC").unwrap()).attempts(2).unwrap();
         let scheduler = client.lock(JOBS[1]).unwrap().scheduler(slot).unwrap();
+        let this = &self;
         let shared = &self.shared;
         let work = |held: Held, _| async move {
             shared.slots.note_attempt(&held);
             *shared.last_scheduled_run.lock() = shared.world.now();
-            sleep(Duration::from_millis(300)).await;
+            let operation = this.begin_within_loop(&held);
+            let steps = this.steps(Origin::Scheduler);
+            let has_seen_closing = steps.run(&held, &operation).await == Ending::SawClosing;
+            if has_seen_closing {
+                shared.slots.note_hand_over(&held);
+            }
+            // A run that has seen the request is handed over whatever it returns.
+            if shared.world.rng().u8(..4) == 0 {
+                return Err("no mail");
+            }
+            Ok(())
+        };
+        let starts_late = self.process.is_closing();
+        if let Err(error) = scheduler.until(shared.stop.clone()).run(work).await {
+            assert!(error.kind() == ErrorKind::Closed && starts_late, "{error:?}");
+        }
+    }
+
+    /// Leads for as long as the process lives. Its work ends at a request, if it checks for one.
+    pub(super) async fn run_election(self) {
+        let Some(client) = &self.client else { return };
+        let election = client.election(LOOP_LEADER).unwrap();
+        let this = &self;
+        let work = |held: Held| async move {
+            let operation = this.begin_within_loop(&held);
+            let steps = this.steps(Origin::Leader);
+            while steps.run(&held, &operation).await == Ending::Finished {
+                operation.work_for(ms(1_500)).await;
+                this.work_starts.notify(Origin::Leader);
+            }
             Ok::<_, String>(())
         };
-        if let Err(error) = scheduler.run(shared.stop.cancelled(), work).await {
-            assert!(error.kind() == ErrorKind::Closed && self.process.is_closing(), "{error:?}");
+        // The loop returns when its work does, which can also be after a loss.
+        while !self.process.is_closing()
+            && let Some(result) = self.shared.stop.run_until_cancelled(election.run("new", work)).await
+        {
+            // A loop that has never reached the server reports its first error.
+            tolerate(result);
+            sleep(ms(100)).await;
         }
+    }
+
+    /// Records that the work of a loop starts. It relies on its hold until it ends, also while the client closes.
+    fn begin_within_loop(&self, held: &Held) -> Operation {
+        let mut operation = self.shared.history.begin_for_loop(&self.process, held);
+        operation.begin_work();
+        operation
+    }
+
+    /// Chooses the work of one call.
+    fn steps(&self, origin: Origin) -> Steps {
+        self.work_starts.notify(origin);
+        Steps::new(&self.shared.world, &self.shared.history, &self.process, &self.any, origin)
     }
 
     /// Returns `None` if a call failed or found its primitive busy.
@@ -257,6 +308,7 @@ impl Worker {
             history: self.shared.history.clone(),
             process: self.process.clone(),
             primitive,
+            client: self.any.clone(),
             further_lock: self.any.lock("further").unwrap(),
             work_starts: self.work_starts.clone(),
         };
@@ -439,6 +491,8 @@ impl Worker {
         let lag = self.rng.u64(..8).saturating_sub(5);
         let name = format!("slot{}", (self.shared.world.now().as_secs() / 4).saturating_sub(lag));
         let fails = self.rng.u8(..3) == 0;
+        let is_impatient = self.rng.u8(..4) == 0;
+        let this = &*self;
         let shared = &self.shared;
         let slot = Slot::named(&name, Duration::from_hours(7 * 24)).unwrap().attempts(3).unwrap();
         let lock = client.lock(JOBS[0]).unwrap();
@@ -446,7 +500,8 @@ impl Worker {
         let work = |held: Held| async move {
             shared.slots.note_attempt(&held);
             operation.acquired(&held);
-            operation.work_for(Duration::from_millis(200)).await;
+            operation.begin_work();
+            this.steps(Origin::Once).run(&held, &operation).await;
             if fails {
                 return Err(());
             }
@@ -454,7 +509,7 @@ impl Worker {
             Ok(())
         };
         let (lock, limit) =
-            if self.rng.u8(..4) == 0 { (lock.no_wait(), Duration::ZERO) } else { (lock, Duration::MAX) };
+            if is_impatient { (lock.no_wait(), Duration::ZERO) } else { (lock, Duration::MAX) };
         let check = self.busy_check(JOBS[0], Share::LOCK, limit);
         let once = tolerate(check.run(lock.once(&slot, work)).await)?;
         shared.slots.note_result(&name, &once);

@@ -5,6 +5,7 @@ mod arrival_order;
 mod clock;
 mod cluster_batches;
 mod connections;
+mod dead_server;
 mod foreign_fields;
 mod hand_over;
 mod handle;

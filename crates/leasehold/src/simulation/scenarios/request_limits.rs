@@ -163,7 +163,7 @@ fn requests_of_schedules_in_flight_are_bounded_and_every_job_runs() {
             let slot = Slot::cron(Schedule::new("* * * * *", "UTC").unwrap());
             let scheduler = busy.client.lock(&name).unwrap().scheduler(slot).unwrap();
             let runs = runs.clone();
-            let running = scheduler.run(std::future::pending::<()>(), move |_, _| {
+            let running = scheduler.run(move |_, _| {
                 *runs.lock() += 1;
                 async { Ok::<_, crate::Error>(()) }
             });

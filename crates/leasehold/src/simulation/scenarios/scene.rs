@@ -76,6 +76,10 @@ pub(super) struct Peer {
 }
 
 impl Peer {
+    pub(super) fn is_quorum(&self) -> bool {
+        self.single.is_none()
+    }
+
     pub(super) fn client(&self) -> &Client {
         self.single.as_ref().expect("a quorum has only exclusive locks")
     }

@@ -198,7 +198,7 @@ fn an_election_loop_outlasts_refused_logins_and_a_panic() {
             let work = move |_| {
                 terms.lock().push(name);
                 assert!(terms.lock().len() != 2, "no printer");
-                std::future::pending::<()>()
+                std::future::pending::<Result<(), String>>()
             };
             peer.process
                 .spawn(async move { panic!("the loop has ended: {:?}", election.run(name, work).await) });

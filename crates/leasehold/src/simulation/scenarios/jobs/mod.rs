@@ -1,6 +1,7 @@
 //! Schedule loops through deployments and faults. The servers' clocks start at midnight UTC.
 
 mod alerts;
+mod hand_overs;
 mod loops;
 mod repeats;
 
@@ -12,7 +13,7 @@ use tokio::time::sleep;
 
 use super::scene::Scene;
 use crate::simulation::world::{Layout, Process};
-use crate::{JobStatus, Lock, Schedule, Slot, SlotAttempt};
+use crate::{Error, JobStatus, Lock, Schedule, Scheduler, Slot, SlotAttempt};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);
@@ -51,9 +52,16 @@ impl Fleet {
     fn instance_with(&self, slot: &Slot, work: Work, configure: fn(Lock) -> Lock) -> Process {
         let peer = self.scene.lazy_peer("instance", self.scene.deployment.builder());
         let scheduler = configure(peer.client().lock("job").unwrap()).scheduler(slot.clone()).unwrap();
+        let running = self.run_loop(scheduler, work);
+        peer.process.spawn(async move { panic!("the loop has ended: {:?}", running.await) });
+        peer.process
+    }
+
+    /// Returns the loop of one instance. Its work returns an error at a request to stop.
+    fn run_loop(&self, scheduler: Scheduler, work: Work) -> impl Future<Output = Result<(), Error>> + use<> {
         let started = self.started.clone();
         let succeeded = self.succeeded.clone();
-        let running = scheduler.run(std::future::pending::<()>(), move |held, attempt| {
+        scheduler.run(move |held, attempt| {
             started.lock().push(attempt.clone());
             let (duration, succeeds) = work(&attempt);
             let succeeded = succeeded.clone();
@@ -64,9 +72,7 @@ impl Fleet {
                 succeeded.lock().push(attempt);
                 Ok(())
             }
-        });
-        peer.process.spawn(async move { panic!("the loop has ended: {:?}", running.await) });
-        peer.process
+        })
     }
 
     /// Sleeps until half a minute past `minute`, and reads the job's state.

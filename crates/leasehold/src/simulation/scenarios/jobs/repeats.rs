@@ -1,6 +1,9 @@
 //! An occurrence neither runs twice nor is taken by another job in silence.
 
+use futures_util::FutureExt as _;
+
 use super::*;
+use crate::CancellationToken;
 use crate::simulation::world::Trace;
 
 #[test]
@@ -57,7 +60,11 @@ fn a_loop_in_another_host_zone_skips_its_runs_until_the_job_moves_there() {
 fn two_schedulers_of_one_client_report_a_slot_that_they_share() {
     Fleet::run(async |fleet| {
         let scheduler = fleet.operator.scheduler(cron("* * * * *", 1)).unwrap();
-        let run = |duration| scheduler.clone().run(sleep(duration), async |_, _| Ok::<_, String>(()));
+        let run = async |duration| {
+            let stop = CancellationToken::new();
+            let running = scheduler.clone().until(stop.clone()).run(async |_, _| Ok::<_, String>(()));
+            tokio::join!(biased; running, sleep(duration).map(|()| stop.cancel())).0
+        };
         // One that replaces another is no mistake.
         run(SECOND * 70).await.unwrap();
         run(SECOND * 60).await.unwrap();
