@@ -21,6 +21,8 @@ enum Work {
     OkAtNestedRequest,
     OkAtToken,
     ErrorAtToken,
+    /// Returns the error of a nested call that has taken a token, and has finished after 70 s.
+    FinishesWithNestedToken,
     /// Fails after 70 s without having checked.
     Fails,
     PanicsAtRequest,
@@ -38,6 +40,11 @@ impl Work {
             Self::OkAtToken | Self::ErrorAtToken => held.stop_token().cancelled().await,
             Self::OkAtNestedRequest => {
                 drop(client.lock("page").unwrap().run(async |held| held.stop_requested().await).await);
+            }
+            Self::FinishesWithNestedToken => {
+                let work = async |held: Held| drop((held.stop_token(), sleep(SECOND * 70).await));
+                let done = client.lock("page").unwrap().run(work).await.unwrap();
+                done.into_output().map_err(|_| "stopped")?;
             }
             _ => drop(held.stop_requested().await),
         }
@@ -248,4 +255,26 @@ async fn once_uses_its_attempt_at_a_shutdown_and_keeps_the_others() {
         let next = lock.once(&slot, async |held| anyhow::Ok(held.slot_attempt().unwrap().number())).await;
         assert_eq!(next.map(|once| once.into_result().unwrap()).map_err(|error| error.kind()), expected);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_finished_run_is_not_repeated_because_a_nested_call_has_taken_a_token() {
+    let (fleet, old) = Fleet::with_run(hourly(), Work::FinishesWithNestedToken).await;
+    let _new = fleet.start("new", Work::Finishes);
+    old.close_within(LIMIT).await;
+    sleep(MINUTE * 30).await;
+    assert_eq!(fleet.runs(), ["old #1 at 0"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_standby_that_finds_the_queue_full_logs_no_warning() {
+    let (fleet, _old) = Fleet::with_run(hourly(), Work::Finishes).await;
+    for _ in 0..2 {
+        let lock = fleet.store.client().lock("report").unwrap().max_waiters(1).unwrap();
+        tokio::spawn(
+            lock.scheduler(hourly()).unwrap().run(async |_, _| Err("the run has succeeded already")),
+        );
+    }
+    sleep(MINUTE * 30).await;
+    assert_eq!(fleet.alarms(), [""; 0]);
 }

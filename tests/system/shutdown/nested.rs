@@ -173,3 +173,12 @@ async fn an_inherited_request_leaves_a_nested_slot_its_other_attempts() {
     assert_eq!(ask_during(&store, &client, async |_| attempt().await).await, (Err(ErrorKind::Stopped), true));
     assert_eq!(attempt().await, Ok(2));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_request_does_not_reach_another_hold_that_the_work_reenters() {
+    let store = Store::new();
+    let client = store.client();
+    let guard = client.lock("other").unwrap().acquire().await.unwrap();
+    let (nested, is_stopped) = ask_during(&store, &client, |_| guard.reenter().run(check_later)).await;
+    assert_eq!((outcome(nested), is_stopped, guard.stop_reason()), (Ok(false), false, None));
+}

@@ -1,6 +1,9 @@
 //! When closing asks each kind of work to stop, when it ends the hold, and what the work can do in between.
 
 use std::future::pending;
+use std::pin::pin;
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Wake, Waker};
 use std::time::Duration;
 
 use leasehold::memory::Store;
@@ -170,4 +173,29 @@ async fn a_task_of_the_work_can_use_the_closing_client_only_in_its_scope() {
         let lock = client.lock("a").unwrap();
         assert_eq!(outcome(close_during(&client, lock.run(work)).await), Ok(expected));
     }
+}
+
+/// On another thread, work that loops over the watch would otherwise return, and count as finished.
+#[tokio::test(start_paused = true)]
+async fn a_watch_in_work_ends_only_after_the_hold() {
+    struct StateAtWake(Held, OnceLock<bool>);
+
+    impl Wake for StateAtWake {
+        fn wake(self: Arc<Self>) {
+            self.1.get_or_init(|| self.0.is_held());
+        }
+    }
+
+    let client = Store::new().client();
+    let state = OnceLock::new();
+    let work = async |held| {
+        let mut watch = client.lock("other").unwrap().watch();
+        watch.next().await.unwrap().unwrap();
+        let waker = Waker::from(state.get_or_init(|| Arc::new(StateAtWake(held, OnceLock::new()))).clone());
+        let mut next = pin!(watch.next());
+        assert!(next.as_mut().poll(&mut Context::from_waker(&waker)).is_pending());
+        pending::<()>().await;
+    };
+    close_during(&client, client.lock("a").unwrap().run(work)).await.unwrap_err();
+    assert_eq!(state.get().unwrap().1.get(), Some(&false));
 }

@@ -139,8 +139,8 @@ impl Client {
     /// # Using the client meanwhile
     ///
     /// Outside work, acquisitions and waits fail at once with `Closed`. Work can acquire and wait until 4/5 of `within`, and
-    /// its fenced writes continue, so it can save a checkpoint. Its nested calls and the guards that it acquires are treated as
-    /// the work itself is. A task or thread that it starts counts as a part of it only inside
+    /// its fenced writes continue, so it can save a checkpoint. Its nested calls are asked and lost together with it, and so is a
+    /// `run_spawned` in its scope. The guards that it acquires last as long, but are not asked. A task or thread that it starts counts as a part of it only inside
     /// [`Held::scope`](crate::Held::scope).
     ///
     /// # Releases
@@ -151,7 +151,7 @@ impl Client {
     /// At the limit, the locks of unfinished work are left to expire. A guard without work still releases its lock when it is
     /// dropped. The client keeps its connections until then, but at most until that lease ends.
     ///
-    /// If the client has no connection to a server for 2 s, and knows of no replica, it stops waiting for that server. Its locks
+    /// If a server does not reply for 2 s, and the client knows of no replica, it stops waiting for that server. Its locks
     /// then stay taken until their leases expire. Only the record of a job's success is retried until 4/5 of `within`. With a
     /// replica, releases are retried until the limit.
     ///

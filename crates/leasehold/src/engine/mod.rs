@@ -50,5 +50,7 @@ pub(crate) use ops::watch::{Watcher, observe};
 pub(crate) use shutdown::SHUTDOWN_WAIT;
 #[cfg(feature = "blocking")]
 pub(crate) use state::Delayed;
-pub(crate) use state::{Awareness, EnclosingWork, IfAbandoned, Nesting, Record, RunningAttempt, Spec, Stop, WorkKind};
+pub(crate) use state::{
+    Awareness, EnclosingWork, IfAbandoned, Nesting, Record, RunningAttempt, Spec, Stop, WorkKind,
+};
 pub(crate) use tasks::leader_value::LeaderValue;

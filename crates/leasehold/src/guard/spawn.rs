@@ -20,7 +20,7 @@ use super::single::Guard;
 use super::turn::Turn;
 use super::work::{Executing, while_held};
 use crate::base::{HoldState, Outcome, panic};
-use crate::engine::{self, IfAbandoned, RunningCall};
+use crate::engine::{self, Awareness, IfAbandoned, RunningCall};
 use crate::types::{Done, Error, ErrorKind};
 
 /// Spawns `run`, which owns the guards of `holds`, and waits for its result. `holds` must not be empty. The output of
@@ -51,7 +51,8 @@ where
         Ok(Done { output: output?, stopped, lock, release })
     });
 
-    let mut report = Report { lock: lock.clone(), span: Span::current(), result: None };
+    let mut report =
+        Report { lock: lock.clone(), span: Span::current(), result: None, awareness: Awareness::Unaware };
     let task = async move {
         for Held { driver, record, .. } in &holds {
             engine::move_to_current_task(&driver.context, record);
@@ -61,6 +62,7 @@ where
             result = AssertUnwindSafe(scope.around(run)).catch_unwind() => Some(result),
             never = warn_if_left_running(send_report.closed(), &holds[0]) => match never {},
         };
+        report.awareness = running.awareness();
         enclosing.finish();
         // If the caller has gone, this drops the report. A closing client waits for what that logs.
         drop(send_report.send(report));
@@ -68,13 +70,12 @@ where
     };
 
     driver.background.spawn_work(&runtime, task.in_current_span());
-    match (&mut call.receive_report).await.ok().and_then(|mut report| report.result.take()) {
-        Some(Ok(result)) => {
-            if result.as_ref().is_ok_and(Done::is_stopped) {
-                engine::note_stopped_call();
-            }
-            result
-        }
+    let result = (&mut call.receive_report).await.ok().and_then(|mut report| {
+        engine::note_spawned_call(report.awareness);
+        report.result.take()
+    });
+    match result {
+        Some(Ok(result)) => result,
         Some(Err(panic)) => resume_unwind(panic),
         None => {
             let message = "the runtime shut down before the work completed";
@@ -218,6 +219,7 @@ struct Report<T> {
     lock: String,
     span: Span,
     result: Option<thread::Result<Result<Done<T>, Error>>>,
+    awareness: Awareness,
 }
 
 impl<T> Drop for Report<T> {

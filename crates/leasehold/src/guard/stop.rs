@@ -29,6 +29,7 @@ impl Held {
     ///
     /// - A call that starts after the enclosing work has itself seen the request. Such a call can save a checkpoint.
     /// - A call of `run_spawned` outside a scope of this hold.
+    /// - A call that re-enters another hold.
     /// - The work of an election or a scheduler.
     ///
     /// ```

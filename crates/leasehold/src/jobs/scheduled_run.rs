@@ -25,14 +25,16 @@ impl Scheduler {
     ///
     /// The error is printed with `{:#}`, which omits the `source` of most types. An `anyhow::Error` prints its causes.
     ///
-    /// With one CPU, a spawned loop shares the only worker thread with all other tasks, such as a web server. Give CPU-bound
-    /// work its own thread, as with `spawn_blocking`.
+    /// Work that blocks a thread of the runtime can stall its other tasks, such as a web server. Give blocking or CPU-bound work
+    /// its own thread, as with `spawn_blocking`.
     ///
     /// # Shutdown
     ///
     /// A closing client first lets a run finish, and then [asks it to stop](Held::stop_requested). A run that has seen that
     /// request and returns, with `Ok` or an error, is *handed over*: it uses no attempt, and another instance starts it again at
     /// once. **Work that checks for a request must therefore be safe to restart,** even with one attempt.
+    ///
+    /// A nested call of `once` that has seen the request uses an attempt of its own slot, so allow that slot several.
     ///
     /// If no instance takes the run within a minute, the job [counts as failed](crate::JobStatus::is_failed). One can still take it
     /// until the next occurrence.
@@ -43,6 +45,7 @@ impl Scheduler {
     /// - A run that another client has asked to stop.
     /// - A run that has only taken a [`stop_token`](Held::stop_token), and returns `Ok`. It may or may not have finished, so return
     ///   an error to hand it over.
+    /// - A run in which only a nested call has taken such a token, whatever the run returns.
     /// - A run whose hand-over does not reach the server in three attempts.
     ///
     /// # Errors

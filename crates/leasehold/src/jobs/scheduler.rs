@@ -334,10 +334,14 @@ impl Scheduler {
             }
             Step::Acquire(slot, limit) => Ok(Some(slot).zip(self.acquire_within(limit).await?)),
             Step::AwaitRelease(limit) => {
-                self.note_recovery();
-                if let Some(guard) = self.acquire_within(limit).await? {
-                    guard.release_or_warn().await;
+                match self.acquire_within(limit).await {
+                    Ok(Some(guard)) => guard.release_or_warn().await,
+                    Ok(None) => {}
+                    // The queue is full of instances that can take the run.
+                    Err(error) if error.busy().is_some() => sleep(limit).await,
+                    Err(error) => return Err(error),
                 }
+                self.note_recovery();
                 Ok(None)
             }
         }

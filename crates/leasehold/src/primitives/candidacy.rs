@@ -116,6 +116,10 @@ impl Candidacy {
             self.elected = Some(self.lock.driver.context.now());
             return false;
         };
+        // A full server shows that the configuration works. Ending the loop would keep a new instance from starting.
+        if error.kind() == ErrorKind::ServerFull && self.lock.patience.max_wait().is_none() {
+            self.contact.has_worked.store(true, Relaxed);
+        }
         let retries = self.contact.has_worked.load(Relaxed)
             && !matches!(error.kind(), ErrorKind::Busy | ErrorKind::Closed);
         if retries && !self.contact.is_interrupted.swap(true, Relaxed) {

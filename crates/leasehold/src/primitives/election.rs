@@ -78,8 +78,8 @@ impl Election {
     /// # Errors
     ///
     /// [`ErrorKind::Closed`] if closing had begun before this call. For the other errors at the start, see
-    /// [`campaign`](Self::campaign). Once the candidate has led or queued, it logs and retries every
-    /// error of the server. [`max_wait`](Self::max_wait) applies to each campaign, so the loop can also end
+    /// [`campaign`](Self::campaign). Once the candidate has led, queued or found the server full, it logs and retries
+    /// every error of the server. [`max_wait`](Self::max_wait) applies to each campaign, so the loop can also end
     /// with [`ErrorKind::Busy`] after a term.
     ///
     /// # Cancel safety

@@ -84,14 +84,14 @@ impl RunningCall {
         mut enclosing: EnclosingWork,
         outer_stops: Vec<Arc<Stop>>,
     ) -> Self {
-        let stops = || records.iter().map(|record| record.stop().clone());
-        // A re-entered hold inherits nothing, or a request would travel outward to the work that shares it.
-        let own_stops = || stops().filter(|stop| !enclosing.has_stop(stop)).collect::<NestedStops>();
-        let nested_stops = (!outer_stops.is_empty()).then(own_stops);
+        // A re-entered hold inherits nothing, or the request would also reach the code that has its other guards.
+        let unshared = records.iter().filter(|record| record.guards() == 1);
+        let nested_stops: Option<NestedStops> =
+            (!outer_stops.is_empty()).then(|| unshared.map(|record| record.stop().clone()).collect());
         if let Some(nested) = &nested_stops {
             outer_stops.iter().for_each(|outer| outer.add_nested(nested));
         }
-        enclosing.add_call(work.clone(), stops());
+        enclosing.enter_call(work.clone(), stops_of(&records));
 
         work.begin_call();
         let hold = |record: Arc<Record>| {
@@ -124,7 +124,7 @@ impl RunningCall {
         self.inner.clone()
     }
 
-    fn awareness(&self) -> Awareness {
+    pub(crate) fn awareness(&self) -> Awareness {
         let of_hold = |hold: &CallHold| hold.record.stop().awareness(hold.earlier_sightings);
         self.holds.iter().map(of_hold).max().unwrap_or(Awareness::Unaware)
     }
@@ -155,8 +155,9 @@ impl RunningCall {
 
 impl Drop for RunningCall {
     fn drop(&mut self) {
-        if !self.outer_stops.is_empty() && self.awareness() != Awareness::Unaware {
-            self.outer_stops.iter().for_each(|outer| outer.note_stopped_call());
+        if !self.outer_stops.is_empty() {
+            let awareness = self.awareness();
+            self.outer_stops.iter().for_each(|outer| outer.note_nested_call(awareness));
         }
         self.work.end_call();
         for hold in &self.holds {
@@ -169,7 +170,7 @@ fn stops_of(records: &[Arc<Record>]) -> Vec<Arc<Stop>> {
     records.iter().map(|record| record.stop().clone()).collect()
 }
 
-/// Tells the enclosing work that the spawned work for which it has waited was stopped.
-pub(crate) fn note_stopped_call() {
-    EnclosingWork::current().innermost_stops().iter().for_each(|stop| stop.note_stopped_call());
+/// Tells the enclosing work the awareness of the spawned work for which it has waited.
+pub(crate) fn note_spawned_call(awareness: Awareness) {
+    EnclosingWork::current().innermost_stops().iter().for_each(|stop| stop.note_nested_call(awareness));
 }

@@ -19,15 +19,13 @@ thread_local! {
 pub(crate) struct EnclosingWork {
     /// At most one for each client.
     works: Vec<Arc<Work>>,
-    /// The requests to stop of all enclosing holds, innermost last.
+    /// The requests to stop of the innermost work's holds, and of the scopes that it has opened.
     stops: Vec<Arc<Stop>>,
-    /// The index in `stops` from which the holds belong to the innermost work, or to scopes that it has opened.
-    innermost: usize,
 }
 
 impl EnclosingWork {
     pub(crate) const fn empty() -> Self {
-        Self { works: Vec::new(), stops: Vec::new(), innermost: 0 }
+        Self { works: Vec::new(), stops: Vec::new() }
     }
 
     pub(crate) fn current() -> Self {
@@ -49,18 +47,13 @@ impl EnclosingWork {
 
     /// Returns the holds from which a new call inherits its requests to stop.
     pub(crate) fn innermost_stops(&self) -> &[Arc<Stop>] {
-        &self.stops[self.innermost..]
+        &self.stops
     }
 
-    pub(crate) fn has_stop(&self, stop: &Arc<Stop>) -> bool {
-        self.stops.iter().any(|other| Arc::ptr_eq(other, stop))
-    }
-
-    /// Adds a call that is a part of `work`, and whose holds have `stops`.
-    pub(crate) fn add_call(&mut self, work: Arc<Work>, stops: impl Iterator<Item = Arc<Stop>>) {
+    /// Makes the innermost call one that is a part of `work`, and whose holds have `stops`.
+    pub(crate) fn enter_call(&mut self, work: Arc<Work>, stops: Vec<Arc<Stop>>) {
         self.set_work(work);
-        self.innermost = self.stops.len();
-        self.stops.extend(stops);
+        self.stops = stops;
     }
 
     /// Adds a scope that the user has opened for a hold.

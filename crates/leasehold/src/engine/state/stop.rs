@@ -30,6 +30,8 @@ struct State {
     is_checked: bool,
     /// The work has taken a token, whose use the client cannot observe.
     has_token: bool,
+    /// A nested call has taken a token, which a request has then cancelled.
+    has_nested_token: bool,
     /// The work itself has seen a request, and not only one of its nested calls.
     is_seen: bool,
     /// How often the work or a nested call has seen a request. Calls that re-enter the hold share this value.
@@ -42,6 +44,8 @@ struct State {
 pub(crate) enum Awareness {
     /// There is no request, or the work has not learnt of it.
     Unaware,
+    /// A request has cancelled a token that a nested call has taken. That call reports an error even if it has finished.
+    HasNestedToken,
     /// A request has cancelled a token that the work has taken.
     HasToken,
     Seen,
@@ -141,10 +145,15 @@ impl Stop {
         self.token.child_token()
     }
 
-    /// Records that a nested call has been stopped. If this hold has a request too, its work has thereby seen that.
-    pub(crate) fn note_stopped_call(&self) {
-        if self.is_requested() {
-            self.state.lock().sightings += 1;
+    /// Records the awareness of a nested call that has ended. If this hold has a request too, its work shares that.
+    pub(crate) fn note_nested_call(&self, awareness: Awareness) {
+        if !self.is_requested() {
+            return;
+        }
+        match awareness {
+            Awareness::Unaware => {}
+            Awareness::HasNestedToken | Awareness::HasToken => self.state.lock().has_nested_token = true,
+            Awareness::Seen => self.state.lock().sightings += 1,
         }
     }
 
@@ -165,11 +174,13 @@ impl Stop {
 
     /// Returns the awareness of work that began when the hold had `earlier_sightings`.
     pub(crate) fn awareness(&self, earlier_sightings: u64) -> Awareness {
-        let State { has_token, sightings, .. } = *self.state.lock();
+        let State { has_token, has_nested_token, sightings, .. } = *self.state.lock();
         if sightings > earlier_sightings {
             Awareness::Seen
         } else if has_token && self.is_requested() {
             Awareness::HasToken
+        } else if has_nested_token {
+            Awareness::HasNestedToken
         } else {
             Awareness::Unaware
         }

@@ -173,3 +173,14 @@ fn client_notices_a_new_policy_and_repeats_a_failed_reading() {
         evict(&f, &client, 99).await;
     });
 }
+
+#[test]
+fn an_election_that_starts_during_a_refusal_leads_after_it() {
+    Fixture::run(Standalone, async |f| {
+        let client = connect(&f).await;
+        evict(&f, &client, 95).await;
+        let started = tokio::time::Instant::now();
+        client.election("a").unwrap().run("me", async |_| Ok::<_, String>(())).await.unwrap();
+        assert!(started.elapsed() >= REFUSAL.saturating_sub(READING));
+    });
+}
