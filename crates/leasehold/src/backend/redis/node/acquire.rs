@@ -7,79 +7,113 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::acknowledge::Lookup;
 use super::acknowledge::calls::{self, Write};
-use super::acknowledge::earlier::Origin;
+use super::acknowledge::earlier::{Origin, read_holds};
 use super::acknowledge::job::Touch;
+use super::route::Route;
 use super::state::NodeState;
 use super::{acknowledge, batch, gate};
 use crate::backend::api::{
-    Acquire, AcquireAll, AcquireAllReply, AcquireReply, BackendError, BackendErrorKind, Mode, Ownership,
-    Push, Reply, Result,
+    Acquire, AcquireAll, AcquireAllReply, AcquireReply, BackendError, BackendErrorKind, Claim, Mode,
+    Ownership, Push, Reply, Result, Timeout,
 };
 use crate::backend::redis::codec::reply::Batched;
-use crate::backend::redis::codec::{Args, BatchAcquire, BatchOp, reply};
+use crate::backend::redis::codec::{Args, BatchAcquire, BatchOp, reply, request};
+use crate::backend::redis::conn::Link;
 use crate::backend::redis::scripts::SCRIPTS;
 use crate::base::{Keys, Kind, OwnerId};
+use crate::types::Topology;
+
+/// The reply to an acquisition.
+struct Sent {
+    reply: Reply<AcquireReply>,
+    /// When the request's last script was sent.
+    at: Instant,
+    /// The script has travelled with its `WAIT`.
+    has_waited: bool,
+}
 
 /// Sends `request`, which `encode` turns into the script's arguments. Also returns when its last script was sent.
 pub(super) async fn acquire(
     state: &NodeState,
-    mut request: Acquire<'_>,
+    request: Acquire<'_>,
     timeout: Duration,
     encode: impl Fn(&Acquire<'_>) -> Args + Sync,
 ) -> Result<(Reply<AcquireReply>, Instant)> {
-    let Acquire { keys, owner, share, lease, mode, .. } = request;
+    let Acquire { keys, owner, share, .. } = request;
     let link = state.links.nearest();
     let origin = Origin::new(state, || Touch::Lock(keys.clone()));
     gate::check_request(state, link, timeout).await?;
-    let is_first = share.is_hold() && matches!(mode, Mode::Try | Mode::Wait(None));
-    let mut waits = is_first && acknowledge::is_prompt(state) && state.routes.choose_wait(keys);
-    let mut unacknowledged = waits.then(|| state.admission.count_unacknowledged(link));
+
     let in_flight = state.batch_queue(link).start_op(batch::hash_slot(state, keys));
-    let mut sent = Instant::now();
-    let mut reply = None;
-    // The batch script issues clock tokens only, and knows no tickets.
-    if in_flight.under_load
-        && is_first
-        && !state.config.fence_ttl.is_zero()
-        && batch::accepts(state, link, keys)
-    {
-        let acquire = BatchAcquire { share, lease, holder_info: request.holder_info.to_owned() };
-        let op = BatchOp { keys: keys.clone(), owner, acquire: Some(acquire) };
-        match batch::submit(state, link, op, waits, timeout).await? {
-            Batched::Applied(at) => reply = Some(reply::acquired_at(at, lease)),
-            // Later calls are no longer batched, and would overtake this one if it had no ticket. A ticket would
-            // exempt it from `max_waiters`.
-            Batched::Skipped(ticket) if mode != Mode::Try && request.max_waiters == 0 => {
-                request.mode = Mode::Wait(ticket);
-            }
-            Batched::Skipped(_) => {}
+    let Sent { mut reply, at, has_waited } = match choose_route(state, &request, link, in_flight.under_load) {
+        Route::Command => send(state, &request, false, timeout, &encode).await?,
+        Route::WithWait => {
+            let _unacknowledged = state.admission.count_unacknowledged(link);
+            send(state, &request, true, timeout, &encode).await?
         }
-        if reply.is_none() {
-            gate::check_reply(state)?;
-            state.admission.force(link);
-            waits = false;
-            unacknowledged = None;
-            sent = Instant::now();
-        }
-    }
-    let mut reply = match reply {
-        Some(reply) => reply,
-        None => send(state, &request, waits, timeout, || encode(&request)).await?,
+        Route::Batch { waits } => send_in_batch(state, request, link, waits, timeout, &encode).await?,
     };
-    drop((in_flight, unacknowledged));
+    drop(in_flight);
     gate::check_reply(state)?;
-    let is_held = matches!(reply.body, AcquireReply::Held { .. });
-    state.routes.note_reply(keys, !is_held);
+    state.routes.note_reply(keys, !matches!(reply.body, AcquireReply::Held { .. }));
+
     // A grant is acknowledged with its claim.
-    if share.is_hold() && !waits && matches!(reply.body, AcquireReply::Held { unclaimed: false, .. }) {
-        let _unacknowledged = (!origin.is_exempt(state)).then(|| state.admission.count_unacknowledged(link));
-        if let Some(ownership) = acknowledge_hold(state, origin, &mut reply, (keys, owner), timeout).await? {
-            let (token, remaining, number) = still_held(ownership)?;
+    if share.is_hold() && matches!(reply.body, AcquireReply::Held { unclaimed: false, .. }) {
+        let ownership = if has_waited {
+            read_again_behind_proxy(state, &mut reply, (keys, owner), timeout).await?
+        } else {
+            let _unacknowledged =
+                (!origin.is_exempt(state)).then(|| state.admission.count_unacknowledged(link));
+            acknowledge_hold(state, origin, &mut reply, (keys, owner), timeout).await?
+        };
+        if let Some((token, remaining, number)) = ownership.map(still_held).transpose()? {
             reply.body = AcquireReply::Held { token, remaining, unclaimed: false, number };
         }
     }
-    Ok((reply, sent))
+    Ok((reply, at))
+}
+
+fn choose_route(state: &NodeState, request: &Acquire<'_>, link: Link, is_under_load: bool) -> Route {
+    // A waiter's later request is usually refused, and the batch script knows no tickets.
+    let is_first = request.share.is_hold() && matches!(request.mode, Mode::Try | Mode::Wait(None));
+    if !is_first {
+        return Route::Command;
+    }
+    // The batch script issues clock tokens only.
+    let may_batch =
+        is_under_load && !state.config.fence_ttl.is_zero() && batch::accepts(state, link, request.keys);
+    state.routes.choose(request.keys, acknowledge::is_prompt(state), may_batch)
+}
+
+/// Sends a request in a batch, and again on a command connection if the batch script skips it.
+async fn send_in_batch(
+    state: &NodeState,
+    request: Acquire<'_>,
+    link: Link,
+    waits: bool,
+    timeout: Duration,
+    encode: &(impl Fn(&Acquire<'_>) -> Args + Sync),
+) -> Result<Sent> {
+    let Acquire { keys, owner, share, lease, mode, .. } = request;
+    let at = Instant::now();
+    let unacknowledged = waits.then(|| state.admission.count_unacknowledged(link));
+    let acquire = BatchAcquire { share, lease, holder_info: request.holder_info.to_owned() };
+    let op = BatchOp { keys: keys.clone(), owner, acquire: Some(acquire) };
+    let mode = match batch::submit(state, link, op, waits, timeout).await? {
+        Batched::Applied(time) => {
+            return Ok(Sent { reply: reply::acquired_at(time, lease), at, has_waited: waits });
+        }
+        // Later calls are no longer batched, and would overtake this one if it had no ticket. A ticket would
+        // exempt it from `max_waiters`.
+        Batched::Skipped(ticket) if mode != Mode::Try && request.max_waiters == 0 => Mode::Wait(ticket),
+        Batched::Skipped(_) => mode,
+    };
+    gate::check_reply(state)?;
+    state.admission.force(link);
+    drop(unacknowledged);
+    send(state, &Acquire { mode, ..request }, false, timeout, encode).await
 }
 
 /// Sends one request on its own.
@@ -88,14 +122,15 @@ async fn send(
     request: &Acquire<'_>,
     waits: bool,
     timeout: Duration,
-    args: impl FnMut() -> Args + Send,
-) -> Result<Reply<AcquireReply>> {
+    encode: &(impl Fn(&Acquire<'_>) -> Args + Sync),
+) -> Result<Sent> {
     let keys = request.keys;
+    let at = Instant::now();
     let call = Write::new(state, &SCRIPTS.of(keys.kind()).acquire, keys, timeout);
     // Any request of a party can open the barrier, or report that it has opened.
     let is_party = keys.kind() == Kind::Barrier;
     let waits = waits || (is_party && acknowledge::decide(state, keys, call.link, timeout).await?);
-    let answer = calls::send(state, call, waits, args).await?;
+    let answer = calls::send(state, call, waits, || encode(request)).await?;
     let (mut reply, acknowledged) = answer.decode_all(state, |value| reply::acquire(value, request))?;
     if let AcquireReply::Held { unclaimed, .. } = &mut reply.body {
         // The party needs no further request.
@@ -104,6 +139,28 @@ async fn send(
             state.pushes.notify(Push::Grants(reply.grants));
             return Err(error);
         }
+    }
+    Ok(Sent { reply, at, has_waited: waits })
+}
+
+/// Turns a grant into a hold.
+pub(super) async fn claim(
+    state: &NodeState,
+    request: Claim<'_>,
+    timeout: Timeout,
+    lookup: Lookup,
+) -> Result<Reply<Ownership>> {
+    let Claim { keys, owner, .. } = request;
+    let call = Write { lookup, ..Write::new(state, &SCRIPTS.of(keys.kind()).claim, keys, timeout) };
+    let may_wait = acknowledge::is_required(state) != Some(false);
+    let mut reply =
+        calls::write_hold(state, call, || request::claim(&request, lookup != Lookup::Normal)).await?;
+    if may_wait
+        && matches!(reply.body, Ownership::Held { .. })
+        && let Some(ownership) =
+            read_again_behind_proxy(state, &mut reply, (keys, owner), timeout.overdue_after).await?
+    {
+        reply.body = ownership;
     }
     Ok(reply)
 }
@@ -154,7 +211,32 @@ async fn acknowledge_holds<T>(
     }
     // The reply is discarded if this fails, so its grants are delivered now.
     state.pushes.notify(Push::Grants(std::mem::take(&mut reply.grants)));
-    Box::pin(origin.acknowledge_holds(state, holds, timeout)).await
+    let acknowledged = Box::pin(origin.acknowledge_holds(state, holds, timeout)).await?;
+    if acknowledged.is_some() && is_behind_proxy(state) {
+        return Box::pin(read_holds(state, holds, timeout)).await.map(Some);
+    }
+    Ok(acknowledged)
+}
+
+/// A proxy can move a connection to another primary between a script and its `WAIT`, which then proves nothing. A later request
+/// follows that move, and so finds out whether that primary has the hold.
+fn is_behind_proxy(state: &NodeState) -> bool {
+    state.config.topology == Topology::Proxy
+}
+
+/// Returns what remains of the acknowledged hold in `reply`, or `None` if the user has not declared a proxy.
+async fn read_again_behind_proxy<T>(
+    state: &NodeState,
+    reply: &mut Reply<T>,
+    hold: (&Keys, OwnerId),
+    timeout: Duration,
+) -> Result<Option<Ownership>> {
+    if !is_behind_proxy(state) {
+        return Ok(None);
+    }
+    // The reply is discarded if this fails, so its grants are delivered now.
+    state.pushes.notify(Push::Grants(std::mem::take(&mut reply.grants)));
+    Ok(Box::pin(read_holds(state, &[hold], timeout)).await?.pop())
 }
 
 /// Returns the token, the remaining lease and the number of an acquisition that was to be acknowledged.

@@ -63,14 +63,7 @@ impl RedisNode {
         timeout: Timeout,
         lookup: Lookup,
     ) -> Result<Reply<Ownership>> {
-        let script = &SCRIPTS.of(request.keys.kind()).claim;
-        let args = || request::claim(&request, lookup != Lookup::Normal);
-        calls::write_hold(
-            &self.state,
-            Write { lookup, ..Write::new(&self.state, script, request.keys, timeout) },
-            args,
-        )
-        .await
+        acquire::claim(&self.state, request, timeout, lookup).await
     }
 
     pub(crate) async fn proclaim_at(
@@ -299,6 +292,7 @@ impl Backend for RedisNode {
         if let Target::Own(owner) = request.target
             && batchable
             && batch::accepts(state, link, keys)
+            && !state.routes.is_contended(keys)
         {
             let op = BatchOp { keys: keys.clone(), owner, acquire: None };
             if let Batched::Applied(_) = batch::submit(state, link, op, false, timeout).await? {
@@ -314,7 +308,7 @@ impl Backend for RedisNode {
             reply::release(value, keys).inspect_err(|error| state.close_if_shifted(&session, error))?;
         if batchable && matches!(reply.body, ReleaseReply::Released { .. }) {
             // The reply has the server's time only if a batch would have skipped the release.
-            state.batch_queue(link).contended.set(keys, reply.at != ServerTime(0));
+            state.routes.set_contended(keys, reply.at != ServerTime(0));
         }
         if let Some(origin) = origin.filter(|origin| reply.starts_min_hold() && !origin.is_exempt(state)) {
             // A replica without this release would free the lock when the lease ends, which can be sooner.

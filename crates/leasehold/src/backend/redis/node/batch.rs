@@ -43,13 +43,12 @@ pub(super) fn hash_slot(state: &NodeState, keys: &Keys) -> Option<usize> {
     state.encoder.is_cluster().then(|| cluster::slot(keys))
 }
 
-/// Returns `true` if an operation on this lock can join a batch.
+/// Returns `true` if an operation on this lock can join a batch, unless the lock is contended.
 ///
 /// Behind a proxy, it is unknown which locks share a server. During an outage each call waits on its own, so
 /// that it can report that nothing was sent.
 pub(super) fn accepts(state: &NodeState, link: Link, keys: &Keys) -> bool {
     matches!(keys.kind(), Kind::Lock | Kind::RwLock | Kind::Semaphore)
-        && !state.batch_queue(link).contended.contains(keys)
         && !state.config.redisson
         && (state.encoder.is_cluster() || state.is_standalone())
         && state.links.pick(link).is_some()
@@ -88,7 +87,7 @@ pub(super) async fn submit(
     .map_err(|_| BackendError::timed_out(state.address()))?
     .map_err(|_| BackendError { may_have_run: true, ..BackendError::closed() })??;
     if let Batched::Skipped(_) = result {
-        queue.contended.set(&keys, true);
+        state.routes.set_contended(&keys, true);
     }
     Ok(result)
 }

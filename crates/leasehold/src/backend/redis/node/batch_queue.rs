@@ -5,8 +5,7 @@
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -15,7 +14,7 @@ use tokio::sync::{Notify, oneshot};
 use crate::backend::api::Result;
 use crate::backend::redis::codec::BatchOp;
 use crate::backend::redis::codec::reply::Batched;
-use crate::base::{Keys, Kind};
+use crate::base::Kind;
 
 /// An operation is batched only if at least this many others are in flight, and in a cluster have its hash slot.
 pub(crate) const BATCH_THRESHOLD: usize = 8;
@@ -57,8 +56,6 @@ pub(super) struct BatchQueue {
     pub(super) full: Notify,
     /// Held from the moment a batch's operations are selected until the batch is in fred's queue.
     pub(super) sending: Mutex<()>,
-    /// These locks are not worth batching.
-    pub(super) contended: ContendedLocks,
 }
 
 impl BatchQueue {
@@ -121,39 +118,6 @@ impl Drop for PendingResult<'_> {
             self.receiver.close();
             drop(self.queue.sending.lock());
         }
-    }
-}
-
-const HASH_BITS: u32 = 12;
-
-/// The locks that recently had a holder or waiters.
-///
-/// Names are hashed to flags. A collision only makes an operation take the slower path for a contended lock.
-pub(super) struct ContendedLocks {
-    hasher: BuildHasherDefault<DefaultHasher>,
-    flags: Box<[AtomicBool; 1 << HASH_BITS]>,
-}
-
-impl Default for ContendedLocks {
-    fn default() -> Self {
-        Self {
-            hasher: BuildHasherDefault::new(),
-            flags: Box::new([const { AtomicBool::new(false) }; 1 << HASH_BITS]),
-        }
-    }
-}
-
-impl ContendedLocks {
-    pub(super) fn contains(&self, keys: &Keys) -> bool {
-        self.flag(keys).load(Ordering::Relaxed)
-    }
-
-    pub(super) fn set(&self, keys: &Keys, contended: bool) {
-        self.flag(keys).store(contended, Ordering::Relaxed);
-    }
-
-    fn flag(&self, keys: &Keys) -> &AtomicBool {
-        &self.flags[(self.hasher.hash_one(keys.name()) >> (u64::BITS - HASH_BITS)) as usize]
     }
 }
 

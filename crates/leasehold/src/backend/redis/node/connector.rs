@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::acknowledge::batches;
 use super::acknowledge::latest_call::LatestCall;
-use super::acknowledge::route::Routes;
+use super::route::Routes;
 use super::acknowledge::witness::{NoWitness, Witness};
 use super::admission::{Admission, monitor};
 use super::backend::RedisNode;

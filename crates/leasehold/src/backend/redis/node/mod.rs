@@ -31,6 +31,7 @@ mod process;
 mod push_checks;
 mod push_state;
 mod reachability;
+mod route;
 mod scan;
 mod shard_channels;
 mod shard_subscriber;

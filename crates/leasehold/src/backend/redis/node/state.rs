@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::acknowledge::job::Job;
 use super::acknowledge::latest_call::LatestCall;
-use super::acknowledge::route::Routes;
+use super::route::Routes;
 use super::acknowledge::witness::Witness;
 use super::admission::{Admission, Mark, Sample};
 use super::batch_queue::BatchQueue;

@@ -65,10 +65,7 @@ impl Origin {
         if !self.needs_ack(state, limit).await.map_err(BackendError::after_write)? {
             return Ok(None);
         }
-        let batch: Vec<_> =
-            holds.iter().map(|&(keys, owner)| Renew::without_extension(keys, owner)).collect();
-        let results = calls::renew(state, &batch, limit.into(), Lookup::Normal).await;
-        results.and_then(|results| results.into_iter().collect()).map(Some).map_err(BackendError::after_write)
+        read_holds(state, holds, limit).await.map(Some)
     }
 
     /// Makes idle links follow a fence to a new primary, because only their process has a count.
@@ -98,4 +95,15 @@ impl Origin {
             sent.run_id == session.run_id() && (sent.run_id.is_some() || !session.ended.is_cancelled());
         is_same_process.then_some(()).ok_or_else(replaced)
     }
+}
+
+/// Reads what remains of holds that an earlier call has written, with a renewal that extends nothing.
+pub(crate) async fn read_holds(
+    state: &NodeState,
+    holds: &[(&Keys, OwnerId)],
+    limit: Duration,
+) -> Result<Vec<Ownership>> {
+    let batch: Vec<_> = holds.iter().map(|&(keys, owner)| Renew::without_extension(keys, owner)).collect();
+    let results = calls::renew(state, &batch, limit.into(), Lookup::Normal).await;
+    results.and_then(|results| results.into_iter().collect()).map_err(BackendError::after_write)
 }

@@ -18,7 +18,6 @@ pub(super) mod earlier;
 pub(super) mod job;
 pub(super) mod latest_call;
 pub(super) mod listing;
-pub(super) mod route;
 mod wait;
 pub(crate) mod witness;
 

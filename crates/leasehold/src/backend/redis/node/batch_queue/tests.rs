@@ -1,23 +1,6 @@
 use super::*;
 
 #[test]
-fn contended_locks_rarely_collide_with_others() {
-    let locks: Vec<_> = (0..4_000).map(|n| Keys::new("", &n.to_string()).unwrap()).collect();
-    let (busy, idle) = locks.split_at(40);
-    let contended = ContendedLocks::default();
-    for keys in busy {
-        contended.set(keys, true);
-    }
-    assert!(busy.iter().all(|keys| contended.contains(keys)));
-    let collisions = idle.iter().filter(|keys| contended.contains(keys)).count();
-    assert!(collisions < 200, "{collisions} collisions; about 40 are expected");
-    for keys in busy {
-        contended.set(keys, false);
-    }
-    assert!(!locks.iter().any(|keys| contended.contains(keys)));
-}
-
-#[test]
 fn queued_operations_are_divided_into_even_bounded_batches() {
     let queue = BatchQueue::default();
     for (in_flight, queued, size) in
