@@ -63,7 +63,9 @@ async fn run_phases(driver: &Driver, within: Duration) {
     }
     context.closing.cancel();
     let records = context.table().held_records();
-    records.iter().for_each(|record| work::ask_to_stop(context, record));
+    for record in records {
+        work::ask_to_stop(context, &record);
+    }
     // The waiters leave the server's queues first, so that releasing the holds does not grant a lock to them.
     tokio::select! {
         biased;
@@ -121,7 +123,9 @@ fn cancel_waits(context: &Context, lifecycle: Lifecycle) -> usize {
         table.lifecycle = table.lifecycle.max(lifecycle);
         table.waitlist.refused_by(lifecycle)
     };
-    owners.iter().for_each(|&owner| cancel_wait(context, owner));
+    for &owner in &owners {
+        cancel_wait(context, owner);
+    }
     owners.len()
 }
 
@@ -140,7 +144,9 @@ fn cancel_wait(context: &Context, owner: u64) {
 
 fn review_holds(context: &Context) {
     let records = context.table().held_records();
-    records.iter().for_each(|record| work::review_hold(context, record));
+    for record in records {
+        work::review_hold(context, &record);
+    }
 }
 
 async fn end_at_limit(driver: &Arc<Driver>, within: Duration) {

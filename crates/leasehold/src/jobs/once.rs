@@ -172,7 +172,7 @@ impl Lock {
             // `start` checks it again.
             let start = open.start(&guard).await;
             if let Ok(Start::Attempt(attempt)) = start {
-                return Ok(Entry::Started(SlotRun::new(guard, open, attempt), call));
+                return Ok(Entry::Started(SlotRun::new(guard, open, attempt), Box::new(call)));
             }
             // The work will not run under this hold. The lock is released before the call returns or the delay begins.
             guard.release_or_warn().await;
@@ -189,7 +189,7 @@ impl Lock {
 /// The result of the steps before the work.
 pub(crate) enum Entry {
     /// The lock is held and an attempt is counted, so the caller must run the work.
-    Started(SlotRun, RunningCall),
+    Started(SlotRun, Box<RunningCall>),
     /// This success has closed the slot, so the work must not run.
     Closed(Success),
 }
@@ -217,6 +217,8 @@ impl SlotRun {
 
     /// Runs `work` while the lock is held, records its result and releases the lock. The guard must have its turn,
     /// and `held` is the [view](Self::held) that `work` uses.
+    ///
+    /// The requests are boxed, to keep the future of `once` small.
     pub(crate) async fn execute<T, E, W>(
         self,
         held: &Held,
@@ -233,7 +235,7 @@ impl SlotRun {
             Ok(Ok(output)) => {
                 // The result is recorded before the release. Otherwise the next holder would find the slot open, and
                 // run the work again.
-                let record = record_completion(&self.slot, &self.attempt, held, call).await;
+                let record = Box::pin(record_completion(&self.slot, &self.attempt, held, call)).await;
                 Ok(Once::Ran(Ran {
                     output,
                     record,
@@ -242,7 +244,7 @@ impl SlotRun {
                 }))
             }
             Ok(Err(error)) => {
-                record_error::<E>(&self.slot, &self.attempt, held).await;
+                Box::pin(record_error::<E>(&self.slot, &self.attempt, held)).await;
                 self.guard.release_or_warn().await;
                 Ok(Once::Failed(error))
             }
@@ -250,7 +252,7 @@ impl SlotRun {
                 // The hold has ended, so there is nothing to release. The server records a failure without the lock,
                 // because losing the lock is one way to fail.
                 let error = Error::lost(reason);
-                self.slot.record_failure_or_warn(&self.attempt, &error.to_string()).await;
+                Box::pin(self.slot.record_failure_or_warn(&self.attempt, &error.to_string())).await;
                 Err(error.with_lock(held.lock()))
             }
         }

@@ -222,7 +222,7 @@ impl Scheduler {
                 biased;
                 _ = &mut shutdown => return Ok(None),
                 () = until.cancelled() => return Ok(None),
-                acquired = lock.unless_closing(self.acquire_if_due()) => acquired,
+                acquired = lock.unless_closing(Box::pin(self.acquire_if_due())) => acquired,
             };
             // The start is outside the `select!`. If that cancelled it, the server could count an attempt whose work never
             // runs.

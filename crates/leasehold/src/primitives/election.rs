@@ -153,7 +153,7 @@ impl Election {
                 }
             }
         };
-        match election.lock.unless_closing(campaign).await {
+        match election.lock.unless_closing(Box::pin(campaign)).await {
             Err(error) if election.lock.is_caused_by_closing(&error) => Ok(None),
             result => result.map(Some),
         }

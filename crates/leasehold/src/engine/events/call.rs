@@ -89,7 +89,9 @@ impl RunningCall {
         let nested_stops: Option<NestedStops> =
             (!outer_stops.is_empty()).then(|| unshared.map(|record| record.stop().clone()).collect());
         if let Some(nested) = &nested_stops {
-            outer_stops.iter().for_each(|outer| outer.add_nested(nested));
+            for outer in &outer_stops {
+                outer.add_nested(nested);
+            }
         }
         enclosing.enter_call(work.clone(), stops_of(&records));
 

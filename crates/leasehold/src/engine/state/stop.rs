@@ -26,6 +26,7 @@ pub(crate) struct Stop {
 }
 
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 struct State {
     is_checked: bool,
     /// The work has taken a token, whose use the client cannot observe.
@@ -78,7 +79,9 @@ impl Stop {
     fn notify(&self) {
         self.token.cancel();
         let nested: Vec<_> = self.state.lock().nested.iter().filter_map(Weak::upgrade).collect();
-        nested.iter().for_each(|call| self.pass_on(call));
+        for call in &nested {
+            self.pass_on(call);
+        }
     }
 
     fn pass_on(&self, call: &NestedStops) {

@@ -203,7 +203,7 @@ fn a_scheduled_run_that_stops_waits_at_most_two_seconds_for_a_dead_server() {
         Scene::run(Layout::Standalone, async |scene| {
             let peer = Activity::ScheduledRun.start(&scene).await;
             let fail_before_the_request = async {
-                sleep(LIMIT / 2 - ms(10)).await;
+                sleep((LIMIT / 2).saturating_sub(ms(10))).await;
                 outage.begin(&scene, [0]).await;
             };
             let case = format!("{outage:?} at half of the limit");
@@ -257,7 +257,7 @@ fn a_short_outage_late_in_closing_does_not_prevent_a_hand_over() {
     Scene::run(Layout::Standalone, async |mut scene| {
         let peer = Activity::ScheduledRun.start(&scene).await;
         let restart = async {
-            sleep(LIMIT / 2 - ms(100)).await;
+            sleep((LIMIT / 2).saturating_sub(ms(100))).await;
             scene.deployment.restart(0, ms(1_500), true).await;
         };
         tokio::join!(biased; restart, peer.any.close_within(LIMIT));

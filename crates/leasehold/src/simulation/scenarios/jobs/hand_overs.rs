@@ -79,7 +79,7 @@ fn a_hand_over_counts_once_if_its_record_is_lost_or_repeated() {
             Instance::start(&fleet, |_| (SECOND * 10, false));
             Instance::start(&fleet, |_| (SECOND * 10, false));
             let inject = async {
-                sleep(LIMIT / 2 - ms(1)).await;
+                sleep((LIMIT / 2).saturating_sub(ms(1))).await;
                 // The record is the first script call after the request. Its script is new to the server.
                 let mut fault = Some(fault);
                 let hook = move |name: &[u8]| fault.take_if(|_| name == b"EVAL");
