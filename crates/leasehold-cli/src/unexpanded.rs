@@ -68,6 +68,12 @@ fn starts_with_name(text: &str) -> bool {
 }
 
 /// As in a shell, a comment begins with a `#` at the start of a word.
+///
+/// After a quoted value, systemd drops the space before the `#`. Such a comment is recognized by the spaces within it.
 fn has_comment(text: &str) -> bool {
-    text.split_whitespace().any(|word| word.starts_with('#'))
+    let Some((value, rest)) = text.split_once('#') else { return false };
+    // In `C# jobs:`, the separator that ends a prefix comes after the `#`.
+    let is_one_prefix = value.ends_with(char::is_alphanumeric) && rest.ends_with(':');
+    let is_joined = rest.contains(char::is_whitespace) && !is_one_prefix;
+    is_joined || text.split_whitespace().any(|word| word.starts_with('#'))
 }

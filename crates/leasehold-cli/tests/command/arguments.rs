@@ -200,6 +200,29 @@ async fn a_prefix_with_a_comment_or_a_quote_is_refused_unless_the_subcommand_ins
 }
 
 #[tokio::test]
+async fn a_comment_that_systemd_has_joined_to_a_quoted_prefix_is_refused() {
+    let server = Server::start().await;
+    for (end, code) in [
+        ("production:# or staging", 64),
+        ("production:#or staging", 64),
+        ("production:# or staging:", 64),
+        ("production# or staging", 64),
+        ("team#1:", 0),
+        ("chat:#general:", 0),
+        ("C# jobs:", 0),
+    ] {
+        let prefix = format!("{}{end}", server.prefix());
+        let output =
+            execute(leasehold(&server, &["run", "job", "true"]).env("LEASEHOLD_PREFIX", prefix)).await;
+        assert_eq!(
+            (output.code, output.err.contains("comment")),
+            (Some(code), code == 64),
+            "{end}: {output:?}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn no_unit_of_time_is_taken_for_another() {
     let server = Server::start().await;
     for (ttl, millis) in [("30S", "30000"), ("1H", "3600000"), ("PT30S", "30000"), ("PT5M", "300000")] {
