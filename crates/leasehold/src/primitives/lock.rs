@@ -268,8 +268,8 @@ impl Lock {
 
     /// Takes over a hold that another process has [handed off](Guard::hand_off). See [`HandOff`] for an example.
     ///
-    /// The lock stays held throughout. The hold gets this handle's options and a larger fencing token, and its
-    /// expiry is never moved earlier.
+    /// The lock stays held throughout. The hold gets this handle's options and a larger fencing token. Its
+    /// expiry is never moved earlier, except to the cap that this handle's [`max_hold`](Self::max_hold) sets.
     ///
     /// # Errors
     ///

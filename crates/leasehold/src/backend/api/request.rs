@@ -197,6 +197,8 @@ pub(crate) struct Adopt<'a> {
     /// The owner that takes the hold over.
     pub(crate) owner: OwnerId,
     pub(crate) lease: Duration,
+    /// The most time that the hold may keep from its previous owner. It is at least `lease`.
+    pub(crate) cap: Option<Duration>,
     /// How long the server rejects late acquire requests of the previous owner.
     pub(crate) tombstone: Duration,
     pub(crate) holder_info: &'a str,

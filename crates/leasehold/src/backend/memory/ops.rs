@@ -265,6 +265,9 @@ pub(super) fn adopt(entry: &mut Entry, shared: &mut Shared, link: &Link, request
     hold.unclaimed = false;
     request.holder_info.clone_into(&mut hold.holder_info);
     hold.value = None;
+    if let Some(cap) = request.cap {
+        hold.end = hold.end.min(shared.now + cap);
+    }
     hold.extend(shared.now + request.lease, shared.now)
 }
 

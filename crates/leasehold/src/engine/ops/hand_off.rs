@@ -80,6 +80,8 @@ pub(crate) async fn adopt(
             previous_token: hand_off.token().sequence(),
             owner: acquisition.owner,
             lease: spec.lease,
+            // Renewals never shorten a hold, so only the adoption can apply `max_hold` to a longer lease of the previous owner.
+            cap: spec.lease_cap(),
             // For this long, the server rejects late acquire requests of the previous owner.
             tombstone: TOMBSTONE_TTL,
             holder_info: &spec.holder_info,

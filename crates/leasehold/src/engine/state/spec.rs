@@ -84,8 +84,13 @@ impl Spec {
     }
 
     fn capped(&self, lease: Duration) -> Duration {
-        let max_hold = self.max_hold.filter(|_| self.lease_kind == LeaseKind::Renewed);
-        max_hold.map_or(lease, |limit| lease.min(limit.saturating_add(MAX_HOLD_ALLOWANCE).max(self.min_hold)))
+        self.lease_cap().map_or(lease, |cap| lease.min(cap))
+    }
+
+    /// Returns the longest lease that `max_hold` allows, if it limits the lease.
+    pub(crate) fn lease_cap(&self) -> Option<Duration> {
+        let max_hold = self.max_hold.filter(|_| self.lease_kind == LeaseKind::Renewed)?;
+        Some(max_hold.saturating_add(MAX_HOLD_ALLOWANCE).max(self.min_hold))
     }
 
     /// Returns the schedule of a hold that starts at `now`.

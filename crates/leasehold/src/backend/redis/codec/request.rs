@@ -292,7 +292,8 @@ impl Encoder {
             .arg(request.previous_owner)
             .arg(request.previous_token)
             .arg(request.owner);
-        args.args([request.lease, request.tombstone]).arg(&*self.fence_ttl).arg(request.holder_info)
+        let args = args.args([request.lease, request.tombstone]).arg(&*self.fence_ttl);
+        args.arg(request.holder_info).arg(request.cap.unwrap_or_default())
     }
 
     /// Encodes a call of `lock/raise.lua` or `shared/raise.lua`.

@@ -138,6 +138,7 @@ async fn repeated_adoption_does_not_accumulate_tombstones() {
             previous_token: given,
             owner,
             lease: LEASE,
+            cap: None,
             tombstone: Duration::from_millis(1),
             holder_info: "w",
         };

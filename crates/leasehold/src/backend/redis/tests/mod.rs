@@ -149,6 +149,7 @@ impl Client {
             previous_token: given,
             owner,
             lease: LEASE,
+            cap: None,
             tombstone: LEASE,
             holder_info: "wadopted",
         };

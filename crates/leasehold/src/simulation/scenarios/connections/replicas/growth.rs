@@ -104,6 +104,29 @@ fn the_options_of_a_handle_limit_the_growth() {
 }
 
 #[test]
+fn an_adoption_shortens_a_grown_lease_only_to_the_cap_of_max_hold() {
+    Fixture::run(OneAddress, async |f| {
+        let client = f.connect(f.builder()).await;
+        let lock = client.lock(NAME).unwrap();
+        let mut guard = hold(&lock).await;
+        sleep(SECOND * 11).await;
+        for (adopter, left) in [
+            (lock.clone().renewed(SECOND * 5).unwrap(), 58),
+            (lock.clone().max_hold(SECOND * 100).unwrap(), 58),
+            (lock.clone().max_hold(SECOND * 40).unwrap(), 45),
+            (lock.max_hold(SECOND * 4).unwrap(), 9),
+        ] {
+            guard = adopter.adopt(&guard.hand_off().unwrap()).await.unwrap();
+            sleep(ms(100)).await;
+            let Remaining::For(remaining) = seen(&client, NAME).await.remaining() else {
+                panic!("no expiry")
+            };
+            assert_eq!(remaining.as_secs(), left);
+        }
+    });
+}
+
+#[test]
 fn a_grown_lease_stays_on_a_new_primary_without_replicas() {
     Fixture::run(OneAddress, async |mut f| {
         let client = f.connect(f.builder()).await;
