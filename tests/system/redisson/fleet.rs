@@ -13,7 +13,8 @@ use crate::support::TIMEOUT;
 const WAKE_RULE: &str = "&redisson_lock__channel:*";
 
 /// The rules that it adds for the `redisson` option.
-const OPTION_RULE: &str = "~redisson_lock_token:* ~redisson_lock_queue:* +lindex";
+const OPTION_RULE: &str =
+    "~redisson_lock_token:* ~redisson_lock_queue:* ~redisson_lock_alive:* ~redisson_lock_timeout:* +lindex";
 
 /// Longer than any test, so that no waiter is woken by an expiry.
 const LEASE: Duration = Duration::from_secs(600);

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use leasehold::{Client, Evicted};
 use leasehold_testkit::eventually;
-use leasehold_testkit::redisson::{JavaClient, JavaKind};
+use leasehold_testkit::redisson::{Jar, JavaClient, JavaKind};
 use leasehold_tests::{acquire_free, ms};
 use tokio::time::{sleep, timeout};
 
@@ -82,6 +82,34 @@ async fn both_libraries_wake_each_other() {
 async fn the_option_wakes_a_fair_redisson_waiter() {
     let kinds = [JavaKind::Plain, JavaKind::Fair];
     Fleet::standalone(Setup::WithOption, async |fleet| wake_both(&fleet, &kinds, &kinds).await).await;
+}
+
+#[tokio::test]
+async fn a_release_wakes_a_fair_redisson_waiter_behind_dead_ones() {
+    Fleet::standalone(Setup::WithOption, async |fleet| {
+        let (rust, java) = (fleet.rust().await, fleet.java().await);
+        let guard = acquire_free(&rust.lock("a").unwrap()).await;
+        let waiter = fleet.java_lock(&java, JavaKind::Fair, "a");
+        let locked = waiter.lock();
+        fleet.wait_for_java_waiter("a").await;
+        sleep(SETTLE).await;
+
+        let key = |kind| format!("redisson_lock_{kind}:{{{}}}", fleet.key("a"));
+        let mut admin = fleet.server().admin().await;
+        for dead in ["dead:1", "dead:2"] {
+            admin.call(&["LPUSH", &key("queue"), dead]).await;
+            // In Redisson 4.9, the deadline in the second key takes precedence.
+            let timeout = if fleet.jar == Jar::V4 { "9000000000000" } else { "1" };
+            admin.call(&["ZADD", &key("timeout"), timeout, dead]).await;
+            if fleet.jar == Jar::V4 {
+                admin.call(&["ZADD", &key("alive"), "1", dead]).await;
+            }
+        }
+        let _outcome = guard.release().await.unwrap();
+        // A waiter of Redisson 4.9 retries without being woken, but only after more than this.
+        assert!(timeout(WAKE_LIMIT / 2, locked).await.is_ok(), "{:?}: the waiter was not woken", fleet.jar);
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -279,8 +279,8 @@ impl<C> ClientBuilder<C> {
     /// lock must use the same setting.
     ///
     /// Tokens then come from Redisson's counter, `redisson_lock_token:{name}`, which never expires. An ACL user also
-    /// needs `~redisson_lock_token:* ~redisson_lock_queue:* &redisson_lock__channel:* +lindex`. Calls are not
-    /// batched, and a quorum client refuses the option.
+    /// needs `~redisson_lock_token:* ~redisson_lock_queue:* ~redisson_lock_alive:* ~redisson_lock_timeout:*
+    /// &redisson_lock__channel:* +lindex`. Calls are not batched, and a quorum client refuses the option.
     ///
     /// In a cluster, the option cannot be used with a name that has braces but no hash tag, because the counter is in
     /// another slot.

@@ -39,7 +39,7 @@ local function end_lock_hold(ctx, request, record, redisson_waits, in_cluster)
     --@include redisson_channel wake_redisson wake_fair_waiter start_yield
     -- They also need the message at the start of a rest, to read the new expiry.
     local woken = wake_redisson(redisson_channel(name), in_cluster) and redisson_waits
-    woken = request.redisson and wake_fair_waiter(name, in_cluster) or woken
+    woken = request.redisson and wake_fair_waiter(name, in_cluster, ctx.now) or woken
     if woken and delay == 0 and broken == '' and not kept_fields then
       -- Redisson's release sends no grant, so every waiting client has to learn that it may be the holder.
       delay, to_notify = start_yield(ctx), 512

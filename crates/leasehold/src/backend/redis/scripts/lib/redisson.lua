@@ -28,10 +28,32 @@ local function wake_redisson(channel, in_cluster)
   return in_cluster and redis.REDIS_VERSION_NUM and type(redis.pcall('SPUBLISH', channel, '0')) == 'number' or published
 end
 
--- Wakes the first waiter of an RFairLock, which has a channel of its own. Returns whether there was one.
-local function wake_fair_waiter(name, in_cluster)
-  local head = redis.pcall('LINDEX', redisson_name('redisson_lock_queue:', name), '0')
-  return type(head) == 'string' and wake_redisson(redisson_channel(name) .. ':' .. head, in_cluster)
+-- Returns whether the deadline of an RFairLock's waiter has passed. Redisson 4.9 keeps an earlier one in a second key,
+-- which takes precedence. A deadline that is missing or that the ACL hides has not passed.
+local function is_fair_waiter_dead(name, waiter, now)
+  local deadline = tonumber(optional_call('ZSCORE', redisson_name('redisson_lock_alive:', name), waiter) or '')
+    or tonumber(optional_call('ZSCORE', redisson_name('redisson_lock_timeout:', name), waiter) or '')
+  return deadline ~= nil and deadline * 1000 <= now
+end
+
+-- Wakes the waiters of an RFairLock, each on its own channel, up to the first whose deadline has not passed. That one
+-- removes the dead ones from the queue. Returns whether there was a waiter.
+local function wake_fair_waiter(name, in_cluster, now)
+  -- By default, one Redisson client has at most 250 fair waiters.
+  local MAX_WAITERS = 256
+  local queue, woken = redisson_name('redisson_lock_queue:', name), false
+  for index = 0, MAX_WAITERS - 1 do
+    local waiter = redis.pcall('LINDEX', queue, index)
+    -- The deadlines are from Java's clocks, so a waiter that seems dead is woken too.
+    if type(waiter) ~= 'string' or not wake_redisson(redisson_channel(name) .. ':' .. waiter, in_cluster) then
+      break
+    end
+    woken = true
+    if not is_fair_waiter_dead(name, waiter, now) then
+      break
+    end
+  end
+  return woken
 end
 
 -- Redisson's waiters are not in the queue and would never find the lock free, so a release that wakes them yields: it
