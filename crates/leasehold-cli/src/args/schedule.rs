@@ -79,6 +79,9 @@ pub(crate) struct SlotOptions {
     /// Periods are counted from 1970 in UTC on the server's clock, so use --cron for a job that starts at a time of
     /// day. Months and years are refused; use --cron @monthly or @yearly. [default: always run]
     ///
+    /// If the current period is finished and has ended on this host's clock, the job runs for the next one. For that, this
+    /// clock may be ahead by at most 30s and at most a quarter of the period.
+    ///
     /// The two options use different slots. To change from one to the other, change all machines between two runs.
     #[arg(long, value_name = "TIME", value_parser = parse_period, group = "occasion", help_heading = HEADING)]
     pub(crate) once_per: Option<Slot>,

@@ -38,7 +38,7 @@ impl Add<Duration> for Moment {
     }
 }
 
-/// The server's clock, in microseconds since the Unix epoch. Never compared with the client's clock.
+/// The server's clock, in microseconds since the Unix epoch. Never compared with a [`Moment`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(crate) struct ServerTime(pub(crate) u64);
 
@@ -93,6 +93,11 @@ pub(crate) trait VirtualClock: std::fmt::Debug + Send + Sync {
     fn time_until(&self, at: Moment) -> Duration {
         at.since(self.now())
     }
+
+    /// Reads the host's wall clock, if it can differ from the server's.
+    fn wall_time(&self) -> Option<SystemTime> {
+        None
+    }
 }
 
 impl Clock {
@@ -110,6 +115,24 @@ impl Clock {
             Self::System => now(),
             #[cfg(feature = "memory")]
             Self::Virtual(clock) => clock.now(),
+        }
+    }
+
+    /// Reads the host's wall clock, which only helps to choose the period of a job. Returns `None` for a client of the
+    /// in-memory store, which has no other clock than the store.
+    #[cfg_attr(
+        not(feature = "memory"),
+        expect(clippy::unnecessary_wraps, reason = "a virtual clock may have none")
+    )]
+    pub(crate) fn wall_time(&self) -> Option<SystemTime> {
+        match self {
+            #[expect(
+                clippy::disallowed_methods,
+                reason = "the server's clock limits what this one can choose"
+            )]
+            Self::System => Some(SystemTime::now()),
+            #[cfg(feature = "memory")]
+            Self::Virtual(clock) => clock.wall_time(),
         }
     }
 

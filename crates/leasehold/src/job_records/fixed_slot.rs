@@ -14,8 +14,13 @@ pub(crate) const KEEP_JOB: Duration = Duration::from_hours(30 * 24);
 /// How late a start may be before the job is overdue.
 pub(super) const OVERDUE_AFTER: Duration = Duration::from_secs(60);
 
-/// How early a start may be for an occurrence, because the host's clock may be ahead of the server's.
+/// How early a start may be for an occurrence or a period, because the host's clock may be ahead of the server's.
 pub(crate) const EARLY_START: Duration = Duration::from_secs(30);
+
+/// Returns how early a start may be for a job that is due at this interval.
+pub(super) fn early_start_limit(interval: Duration) -> Duration {
+    EARLY_START.min(interval / 4)
+}
 
 /// With a colon, a slot's key could equal a key of another lock. A space separates the fields of a record.
 const ENCODED: &AsciiSet = &CONTROLS.add(b':').add(b' ').add(b'%');

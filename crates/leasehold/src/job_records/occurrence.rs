@@ -4,7 +4,7 @@ use std::iter::successors;
 use std::time::SystemTime;
 
 use super::attempt::Missed;
-use super::fixed_slot::{EARLY_START, NextRun, OVERDUE_AFTER, timestamp};
+use super::fixed_slot::{NextRun, OVERDUE_AFTER, early_start_limit, timestamp};
 use crate::base::ServerTime;
 use crate::calendar::Schedule;
 use crate::types::error::Error;
@@ -16,7 +16,7 @@ pub(crate) fn select(schedule: &Schedule, time: ServerTime, allow_early: bool) -
     let select = || {
         let mut start = schedule.latest_at(time)?;
         let mut due = schedule.next_after(time)?;
-        let tolerance = EARLY_START.min(due.duration_since(start).ok()? / 4);
+        let tolerance = early_start_limit(due.duration_since(start).ok()?);
         if allow_early && due.duration_since(time).ok()? <= tolerance {
             start = due;
             due = schedule.next_after(due)?;

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::{Duration, SystemTime};
 
-use super::fixed_slot::{FixedSlot, KEEP_JOB, Rules, SlotId};
+use super::fixed_slot::{FixedSlot, KEEP_JOB, Rules, SlotId, early_start_limit};
 use crate::base::ServerTime;
 use crate::base::clock::micros;
 #[cfg(feature = "schedule")]
@@ -87,8 +87,9 @@ impl Slot {
     /// Use it only for work that may start at any time within the period. If a timer fires near the boundary, two of its
     /// starts can fall into one period, and the second is skipped. A scheduler does not accept this kind of slot.
     ///
-    /// A machine whose clock is ahead of the server's can start a scheduled job before its period begins. For a job
-    /// that starts at a time of day, use `Slot::cron` from the `schedule` feature.
+    /// If the current period has succeeded or has no attempts left, and has already ended on this host's clock, a call
+    /// uses the next one. For that, the host's clock may be ahead of the server's by at most 30 s and at most a quarter of
+    /// the period. For a job that starts at a time of day, use `Slot::cron` from the `schedule` feature.
     ///
     /// # Errors
     ///
@@ -213,6 +214,15 @@ impl Slot {
     /// Returns `true` if [`fix`](Self::fix) uses its argument.
     pub(crate) fn needs_time(&self) -> bool {
         self.time.is_none() && !matches!(self.kind, SlotKind::Named(_))
+    }
+
+    /// Returns the slot of the next period, if that has begun at `host_time` but not at the server's time `now`. Returns `None`
+    /// if the clocks differ by more than an early start allows.
+    pub(crate) fn early_period(&self, now: ServerTime, host_time: SystemTime) -> Option<Self> {
+        let (&SlotKind::Every(period), None) = (&self.kind, self.time) else { return None };
+        let end = ServerTime(now.0 - now.0 % micros(period)) + period;
+        let is_early = (end..=now + early_start_limit(period)).contains(&host_time.into());
+        is_early.then(|| self.clone().at(end.into()))
     }
 
     /// Returns the slot that this one stands for at `now`.

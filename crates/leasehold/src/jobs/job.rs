@@ -114,9 +114,7 @@ impl Lock {
         Ok(())
     }
 
-    /// Ends the job's [pause](Self::pause_job). Returns `false` if it was not paused. Sends one command.
-    ///
-    /// The client repeats the command if its reply or acknowledgement is missing. The result then describes the last attempt.
+    /// Ends the job's [pause](Self::pause_job). Returns `false` if it was not paused. Sends two commands.
     ///
     /// # Errors
     ///
@@ -126,7 +124,7 @@ impl Lock {
     ///
     /// After cancellation the job may or may not be resumed. Calling this again is safe.
     pub async fn resume_job(&self) -> Result<bool, Error> {
-        Ok(self.slot_request(SlotOp::Resume).await?.job.is_some_and(|job| job.pause().is_some()))
+        Ok(self.change_job(SlotOp::Resume).await?.any(|job| job.pause().is_some()))
     }
 
     /// Records the schedule or period of `slot` without running the job, and returns the job's state. Sends two
@@ -170,12 +168,10 @@ impl Lock {
         Ok(status(*self.slot_request(register).await?).unwrap_or_default())
     }
 
-    /// Deletes the record and the last success of a retired job. Returns `false` if there were none. Sends one command.
+    /// Deletes the record and the last success of a retired job. Returns `false` if there were none. Sends two commands.
     ///
     /// The slots keep their successes and attempts, so this does not make the work run again. A host that still runs
     /// the job creates a new record. The record includes the job's pause, so this logs a warning if it ends one.
-    ///
-    /// If the client has to repeat the command, the result describes the last attempt.
     ///
     /// # Errors
     ///
@@ -185,12 +181,21 @@ impl Lock {
     ///
     /// After cancellation the record may or may not be deleted. Calling this again is safe.
     pub async fn forget_job(&self) -> Result<bool, Error> {
-        let before = status(*self.slot_request(SlotOp::Forget).await?);
+        let before = self.change_job(SlotOp::Forget).await?.next();
         if let Some(pause) = before.as_ref().and_then(JobStatus::pause) {
             let name = self.name().escape_debug();
             warn!(target: SCHEDULE_LOG, lock = self.name(), "deleting the record of {name} ends its pause; it was {pause}");
         }
         Ok(before.is_some())
+    }
+
+    /// Sends `change`, and returns the states in which the job was seen before it, the latest first.
+    async fn change_job(&self, change: SlotOp<'_>) -> Result<impl Iterator<Item = JobStatus> + use<>, Error> {
+        // If a reply or an acknowledgement is missing, the client repeats the request. The reply to the repetition already shows
+        // the change, so the state is also read in advance.
+        let read = self.job_status().await?;
+        let replied = status(*self.slot_request(change).await?);
+        Ok(replied.into_iter().chain(read))
     }
 }
 

@@ -30,7 +30,8 @@ use crate::types::{Error, ErrorKind};
 ///
 /// Use this instead of [`once`](Self::once) if you manage the guard yourself.
 impl Lock {
-    /// Reads whether a slot is open. Sends one command, or two for a period or a schedule.
+    /// Reads whether a slot is open. Sends one command, or two for a period or a schedule. It sends a third if it moves on to
+    /// the [next period](Slot::every).
     ///
     /// This is the first step of [`once`](Self::once), for callers that manage the guard themselves. See [`OpenSlot`].
     ///
@@ -57,6 +58,8 @@ impl Lock {
     /// error thus checks the same slot, even if the next one has begun by then.
     pub(super) async fn check_and_pin(&self, slot: &mut Slot) -> Result<SlotState, Error> {
         engine::admit_slot_check(&self.driver.context, &self.spec).await?;
+        // This is read first, so that a slow reply does not look like a clock that is ahead.
+        let host_time = self.driver.context.clock.wall_time();
         // The slot's key depends on the server's time, and a script must be given its keys in advance. The time is
         // therefore read with a separate request.
         let now = if slot.needs_time() {
@@ -65,6 +68,20 @@ impl Lock {
             // `fix` ignores the time for a named slot, and for one that is already pinned.
             ServerTime(0)
         };
+        if let Some(next) = host_time.and_then(|time| slot.early_period(now, time)) {
+            // The caller's timer has fired for the next period, which would get no run if this call ended here.
+            // This check pins only a copy, so that a retry after an error can still choose either period.
+            match self.check_at(&mut slot.clone(), now).await {
+                Ok(SlotState::Closed(_)) => *slot = next,
+                Err(error) if error.kind() == ErrorKind::Exhausted => *slot = next,
+                result => return result,
+            }
+        }
+        self.check_at(slot, now).await
+    }
+
+    /// Checks the slot that `slot` stands for at the server's time `now`, and pins `slot` to it.
+    async fn check_at(&self, slot: &mut Slot, now: ServerTime) -> Result<SlotState, Error> {
         let mut fixed = slot.fix(now).map_err(|error| error.with_lock(self.name()))?;
         // `scheduled_at` also parses a name that is a timestamp. The test of `next_run` excludes such a slot: a name
         // needs no pinning, and the warning of an earlier run below is only for periods and schedules.

@@ -31,10 +31,12 @@ fn sources(folder: &str) -> Vec<(PathBuf, String)> {
 }
 
 #[test]
-fn the_crate_never_reads_the_wall_clock() {
-    for (path, text) in sources("") {
+fn only_the_check_of_a_slot_reads_the_wall_clock() {
+    for (path, text) in sources("").into_iter().filter(|(path, _)| !path.ends_with("base/clock.rs")) {
         // Split in two so that this file does not match.
         assert!(!text.contains(concat!("SystemTime", "::now")), "{}", path.display());
+        let reads = text.contains(concat!(".wall", "_time()"));
+        assert_eq!(reads, path.ends_with("jobs/open_slot.rs"), "{}", path.display());
     }
 }
 

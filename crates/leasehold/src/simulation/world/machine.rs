@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold_model::{Bytes, ClientId, Mode, Server};
 
 /// The wall clock at the start of a simulation, in microseconds: 2031-05-17 00:00 UTC.
-const START: i64 = 1_936_742_400_000_000;
+pub(super) const START: i64 = 1_936_742_400_000_000;
 
 /// A batch costs as much as one call for this many of its keys.
 const KEYS_PER_CALL: u32 = 6;

@@ -1,7 +1,7 @@
 //! A process that runs a client, with its own tasks, clock and connections.
 
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -10,6 +10,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::World;
+use super::machine::START;
 use super::network::Host;
 use super::scheduler::{ProcessId, Scheduler, Status};
 use super::tap::Tap;
@@ -44,7 +45,8 @@ impl Process {
         let runtime = Handle::current();
         let (background, callers) = (scheduler.add_process(name), scheduler.add_process(name));
         let tasks = Arc::new(Tasks { background, callers, scheduler, runtime });
-        let clock = Arc::new(DriftingClock { started: Instant::now(), rate });
+        let wall_start = UNIX_EPOCH + Duration::from_micros(START.unsigned_abs()) + world.now();
+        let clock = Arc::new(DriftingClock { started: Instant::now(), wall_start, rate });
         let host = world.network().add_client(name);
         Self {
             name: name.to_owned(),
@@ -161,6 +163,8 @@ impl Executor for Tasks {
 #[derive(Debug)]
 struct DriftingClock {
     started: Instant,
+    /// The wall clock at `started`. It does not drift.
+    wall_start: SystemTime,
     rate: f64,
 }
 
@@ -172,5 +176,9 @@ impl VirtualClock for DriftingClock {
 
     fn time_until(&self, at: Moment) -> Duration {
         at.since(self.now()).div_f64(self.rate)
+    }
+
+    fn wall_time(&self) -> Option<SystemTime> {
+        Some(self.wall_start + self.started.elapsed())
     }
 }

@@ -3,6 +3,8 @@
 mod alerts;
 mod hand_overs;
 mod loops;
+mod lost_replies;
+mod periods;
 mod repeats;
 
 use std::sync::Arc;
