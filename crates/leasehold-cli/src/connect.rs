@@ -66,7 +66,7 @@ pub(crate) async fn discover(settings: &Settings) -> Result<(Topology, Vec<Conne
 /// Returns whether the server says that it is a Sentinel. Redis and Valkey use different names for the field.
 async fn is_sentinel(connection: &RawConnection) -> bool {
     let reply = connection.call(&["INFO", "server"]).await;
-    let info = reply.ok().and_then(Value::into_string).unwrap_or_default();
+    let info = reply.as_ref().ok().and_then(Value::as_str_lossy).unwrap_or_default();
     info.lines().any(|line| matches!(line, "redis_mode:sentinel" | "server_mode:sentinel"))
 }
 

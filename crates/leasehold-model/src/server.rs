@@ -58,6 +58,7 @@ impl Server {
             memory_info: String::new(),
             is_full: false,
             is_loading: false,
+            loaded_keys: 0,
             keys: Keyspace::default(),
             connections: Connections::default(),
             replication: Replication { offset: 1, ..Replication::default() },
@@ -159,7 +160,7 @@ impl Server {
         self.state.started = self.state.now;
     }
 
-    /// Sets the reply to `INFO memory`, which is otherwise empty, and is a part of `INFO`. The model itself evicts nothing.
+    /// Sets the fields of `INFO memory`, which otherwise has none, and is a part of `INFO`. The model itself evicts nothing.
     pub fn set_memory_info(&mut self, text: &str) {
         text.clone_into(&mut self.state.memory_info);
     }
@@ -235,6 +236,7 @@ impl Server {
     pub fn apply(&mut self, change: Change) {
         if change.is_snapshot {
             self.flush_keys();
+            self.state.loaded_keys = change.entries.len();
         }
         for (key, entry) in change.entries {
             self.state.keys.put(&key, entry);

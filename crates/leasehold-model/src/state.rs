@@ -30,10 +30,12 @@ pub(crate) struct State {
     pub(crate) now: i64,
     /// When the process started, in the same unit.
     pub(crate) started: i64,
-    /// The reply to `INFO memory`, which also ends the reply to `INFO`.
+    /// The fields of `INFO memory`, which also end the reply to `INFO`.
     pub(crate) memory_info: String,
     pub(crate) is_full: bool,
     pub(crate) is_loading: bool,
+    /// The number of keys in the latest snapshot that the server has loaded.
+    pub(crate) loaded_keys: usize,
     pub(crate) keys: Keyspace,
     pub(crate) connections: Connections,
     pub(crate) replication: Replication,
@@ -110,7 +112,9 @@ impl State {
                 [self.now / 1_000_000, self.now % 1_000_000].map(|part| bulk(part.to_string())).into(),
             ),
             ("INFO", []) => bulk(self.info("DEFAULT")),
-            ("INFO", [section]) => bulk(self.info(&upper(section))),
+            ("INFO", sections) => {
+                bulk(sections.iter().map(|section| self.info(&upper(section))).collect::<String>())
+            }
             ("PUBLISH", [channel, message]) => {
                 count(self.connections.publish(Channels::Global, channel, message))
             }
@@ -133,10 +137,17 @@ impl State {
     /// Returns the text of a section of `INFO`, whose name is in upper case.
     pub(crate) fn info(&self, section: &str) -> String {
         match section {
-            "DEFAULT" => ["SERVER", "REPLICATION", "MEMORY"].map(|name| self.info(name)).concat(),
+            "DEFAULT" => {
+                ["SERVER", "PERSISTENCE", "REPLICATION", "MEMORY"].map(|name| self.info(name)).concat()
+            }
             "SERVER" => self.server_info(),
             "REPLICATION" => self.replication.info(),
-            "MEMORY" => self.memory_info.clone(),
+            "PERSISTENCE" => format!(
+                "# Persistence\r\nloading:{}\r\nrdb_last_load_keys_loaded:{}\r\n",
+                u8::from(self.is_loading),
+                self.loaded_keys
+            ),
+            "MEMORY" => format!("# Memory\r\n{}", self.memory_info),
             _ => String::new(),
         }
     }

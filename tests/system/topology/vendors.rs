@@ -139,11 +139,11 @@ async fn server_that_cannot_evict_is_not_reported() {
         let mut admin = server.admin().await;
         let before = stats(&mut admin).await.of("info");
         let client = client(&server).await;
-        // Four in the handshakes and two in the check. Each poll adds one.
+        // Six in the handshakes and two in the check. Each poll adds one.
         let mut polls = 0;
         eventually("the client has checked the server", TIMEOUT, async || {
             polls += 1;
-            stats(&mut admin).await.of("info") >= before + polls + 6
+            stats(&mut admin).await.of("info") >= before + polls + 8
         })
         .await;
         client.close_within(TIMEOUT).await;

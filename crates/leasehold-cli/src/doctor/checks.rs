@@ -43,7 +43,21 @@ fn version(server_info: &ServerInfo) -> Finding {
     };
     let mut parts = version.split('.').map_while(|part| part.parse::<u32>().ok());
     let found = format!("{name} {version}");
-    match (parts.next(), parts.next()) {
+    let numbers = (parts.next(), parts.next());
+    // valkey-io/valkey#5191
+    let can_fail_every_script = name == "Valkey"
+        && server_info.info("cluster_enabled") == "1"
+        && matches!(
+            (numbers, parts.next()),
+            ((Some(9), Some(0)), Some(..=7)) | ((Some(9), Some(1)), Some(..=3))
+        );
+    match numbers {
+        _ if can_fail_every_script => Finding::warn(
+            WHAT,
+            found,
+            "after any script has used keys of two hash slots, every lock on this node fails until it is restarted: \
+             upgrade to a release after 9.0.7 or 9.1.3",
+        ),
         (Some(major), Some(minor)) if (major, minor) < minimum => {
             Finding::fail(WHAT, found, format!("locks need {name} {}.{} or later", minimum.0, minimum.1))
         }
@@ -256,6 +270,19 @@ mod tests {
             pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
         };
         ServerInfo { info: map(info), config: map(config), ..ServerInfo::default() }
+    }
+
+    #[test]
+    fn warns_of_the_valkey_versions_whose_cluster_nodes_can_fail_every_script() {
+        let grade = |number, is_cluster| {
+            version(&server_info(&[("valkey_version", number), ("cluster_enabled", is_cluster)], &[])).grade
+        };
+        for number in ["9.0.0", "9.0.7", "9.1.0", "9.1.3"] {
+            assert_eq!([grade(number, "1"), grade(number, "0")], [Grade::Warn, Grade::Ok], "{number}");
+        }
+        for number in ["8.1.3", "9.0.8", "9.1.4", "9.2.0"] {
+            assert_eq!(grade(number, "1"), Grade::Ok, "{number}");
+        }
     }
 
     #[test]

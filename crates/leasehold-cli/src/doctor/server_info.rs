@@ -1,5 +1,6 @@
 //! Queries the server's configuration, state and clock.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -142,7 +143,7 @@ impl ServerInfo {
         let mut cluster_nodes = None;
         let mut atomic_migration = AtomicMigration::Idle;
         if info.get("cluster_enabled").is_some_and(|enabled| enabled == "1") {
-            cluster_nodes = connection.call(&["CLUSTER", "NODES"]).await.ok().and_then(Value::into_string);
+            cluster_nodes = connection.call(&["CLUSTER", "NODES"]).await.ok().as_ref().and_then(text);
             atomic_migration = AtomicMigration::query(connection, &info).await;
         }
         let misconfigured =
@@ -297,8 +298,13 @@ fn version(info: &HashMap<String, String>, field: &str) -> Option<(u32, u32)> {
     numbers.next().zip(numbers.next())
 }
 
+/// Returns the text of a reply, which can repeat any bytes of paths, settings and errors.
+fn text(reply: &Value) -> Option<String> {
+    reply.as_str_lossy().map(Cow::into_owned)
+}
+
 async fn fields(connection: &RawConnection, command: &[&str]) -> Result<HashMap<String, String>, Failure> {
-    let info = connection.call(command).await?.as_string().unwrap_or_default();
+    let info = text(&connection.call(command).await?).unwrap_or_default();
     let pairs = info.lines().filter_map(|line| line.trim_end().split_once(':'));
     Ok(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
 }
@@ -306,8 +312,8 @@ async fn fields(connection: &RawConnection, command: &[&str]) -> Result<HashMap<
 /// Extracts the value from a `CONFIG GET` reply, which is an array in RESP2 and a map in RESP3.
 fn config_value(reply: Value) -> Option<String> {
     match reply {
-        Value::Map(map) => map.inner().into_values().next()?.as_string(),
-        reply => reply.into_array().pop()?.as_string(),
+        Value::Map(map) => text(map.values().next()?),
+        reply => text(&reply.into_array().pop()?),
     }
 }
 

@@ -120,6 +120,16 @@ async fn a_replica_without_a_port_does_not_hide_a_frozen_one() {
 }
 
 #[tokio::test]
+async fn info_that_is_not_utf_8_is_read() {
+    let server = inspectable().dedicated().start().await;
+    // `INFO` repeats the first word of each error.
+    let reply = server.admin().await.try_call(&["EVAL", r"return {err = 'BAD\255 byte'}", "0"]).await;
+    assert!(reply.is_err_and(|error| error.to_string().contains("utf-8")));
+    let output = doctor(&server.url(), server.prefix(), &[]).await;
+    assert_eq!(output.finding("role", None), "ok: primary");
+}
+
+#[tokio::test]
 async fn a_test_write_finds_the_replicas_that_info_hides() {
     let Some(group) = start().await else { return };
     let hiding = Proxy::to(group.primary());

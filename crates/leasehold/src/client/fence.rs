@@ -11,7 +11,7 @@ use leasehold_fencing::redis_error::with_outcome;
 use leasehold_fencing::{Issuer, Transport};
 
 use crate::backend::api::{BackendError, BackendErrorKind};
-use crate::backend::{Failure, Router};
+use crate::backend::{Failure, Router, advice_for_non_local_key};
 use crate::engine::{self, Driver};
 
 /// The options by which a client's locks number their tokens.
@@ -87,6 +87,8 @@ fn explain(reply: Error) -> Error {
         "give the mark and the command's keys the same hash tag, as in mark:{42} and stock:{42}"
     } else if details.starts_with("MOVED") {
         "the server is a cluster node, so begin the URL with redis-cluster:// (rediss-cluster:// for TLS)"
+    } else if let Some(advice) = advice_for_non_local_key(details) {
+        advice
     } else {
         return reply;
     };

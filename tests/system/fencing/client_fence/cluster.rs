@@ -66,6 +66,15 @@ async fn every_call_goes_straight_to_the_shard_of_its_key() {
 }
 
 #[tokio::test]
+async fn an_undeclared_key_of_another_slot_gets_the_advice_for_valkey() {
+    let Some(cluster) = Cluster::start(3, 0).await else { return };
+    let (client, _) = connect(&cluster).await;
+    let delete = leasehold_fencing::FencedCommand::new("DEL").key("{a}:data").arg("{b}:data");
+    let error = claim(&fence_of(&client), "{a}").await.call(delete).await.unwrap_err();
+    assert!(error.to_string().contains("if every script fails, restart that node"), "{error}");
+}
+
+#[tokio::test]
 async fn the_first_call_after_a_slot_move_runs_once() {
     let Some(cluster) = Cluster::start(3, 0).await else { return };
     let (client, issuers) = connect(&cluster).await;

@@ -10,7 +10,7 @@ mod scripts;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use codec::error::Failure;
+pub(crate) use codec::error::{Failure, advice_for_non_local_key};
 pub(crate) use conn::config::NodeConfig;
 pub(crate) use conn::endpoint::Endpoint;
 pub(crate) use conn::endpoint_error::EndpointError;

@@ -37,6 +37,6 @@ pub(super) const NOTHING: [&str; 0] = [];
 /// A temporary failure, after which the request may have run.
 pub(super) const RESET: Fault = Fail("connection reset");
 /// A temporary failure, after which the request has not run.
-pub(super) const LOADING: Fault = Fail("LOADING");
+pub(super) const REFUSED: Fault = Fail("BUSY");
 /// A permanent failure.
 pub(super) const DENIED: Fault = Fail("NOPERM");

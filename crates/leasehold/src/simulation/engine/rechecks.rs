@@ -132,7 +132,7 @@ fn interrupted_requeue_restarts() {
         let _holder = rig.holder(HOLDER_LEASE).await;
         let _waiters = [rig.queue(&rig.lock).await, rig.queue(&rig.lock).await, rig.queue(&rig.lock).await];
         rig.admin(&["DEL", &rig.queue_key()]);
-        rig.plan("wait", [Pass, LOADING, LOADING]);
+        rig.plan("wait", [Pass, REFUSED, REFUSED]);
         let sent = rig.sent_within(ONE_RECHECK).await;
         assert_eq!(sent[..6], ["wait 1", "wait 2", "wait 3"].repeat(2));
         assert_eq!(rig.sent_within(SHORT).await, NOTHING);

@@ -27,7 +27,7 @@ fn hand_over_continues_after_the_grant_limit() {
 #[test]
 fn background_release_is_retried_with_a_tombstone_until_a_permanent_error() {
     Rig::run(async |rig| {
-        rig.plan("release", [RESET, LOADING, DENIED]);
+        rig.plan("release", [RESET, REFUSED, DENIED]);
         drop(rig.hold("a", LEASE).await);
         assert_eq!(rig.sent_within(LEASE).await, ["release 1", "release 1 tombstone", "release 1 tombstone"]);
         assert_eq!(Trace::current().count("given up a background release"), 1);

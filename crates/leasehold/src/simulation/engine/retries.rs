@@ -48,16 +48,16 @@ fn only_temporary_failures_are_attempted_three_times() {
 
 #[test]
 fn error_reports_whether_any_attempt_may_have_run() {
-    fail_each_operation(&[RESET, LOADING, LOADING], 3, Error::may_have_changed_server);
-    fail_each_operation(&[LOADING; 3], 3, |error| !error.may_have_changed_server());
+    fail_each_operation(&[RESET, REFUSED, REFUSED], 3, Error::may_have_changed_server);
+    fail_each_operation(&[REFUSED; 3], 3, |error| !error.may_have_changed_server());
 }
 
 /// The server remembers a count-down for a minute.
 #[test]
 fn only_a_count_down_that_may_have_run_is_retried_for_45_seconds() {
-    for (first, expected) in [(RESET, ms(45_000)..ms(47_000)), (LOADING, Duration::ZERO..SECOND)] {
+    for (first, expected) in [(RESET, ms(45_000)..ms(47_000)), (REFUSED, Duration::ZERO..SECOND)] {
         Rig::run(async |rig| {
-            rig.plan("change", std::iter::once(first.clone()).chain(repeat(LOADING)));
+            rig.plan("change", std::iter::once(first.clone()).chain(repeat(REFUSED)));
             let started = Instant::now();
             let error = rig.client.latch("b").unwrap().count_down().await.unwrap_err();
             assert!(expected.contains(&started.elapsed()), "{:?}", started.elapsed());
@@ -71,7 +71,7 @@ fn only_a_count_down_that_may_have_run_is_retried_for_45_seconds() {
 fn count_down_with_a_long_command_timeout_is_retried_for_less_time() {
     let configure = |builder: crate::ClientBuilder| builder.command_timeout(SECOND * 10);
     Rig::run_with(Layout::Standalone, configure, async |rig| {
-        rig.plan("change", std::iter::once(RESET).chain(repeat(LOADING)));
+        rig.plan("change", std::iter::once(RESET).chain(repeat(REFUSED)));
         let started = Instant::now();
         rig.client.latch("b").unwrap().count_down().await.unwrap_err();
         assert!((SECOND * 20..SECOND * 32).contains(&started.elapsed()), "{:?}", started.elapsed());
@@ -80,7 +80,7 @@ fn count_down_with_a_long_command_timeout_is_retried_for_less_time() {
 
 #[test]
 fn only_an_adoption_that_may_have_run_is_retried_for_its_lease() {
-    for (fault, expected) in [(RESET, (true, 6)), (LOADING, (false, 3))] {
+    for (fault, expected) in [(RESET, (true, 6)), (REFUSED, (false, 3))] {
         Rig::run(async |rig| {
             let hand_off = rig.hold("a", LEASE).await.hand_off().unwrap();
             rig.plan("adopt", vec![fault.clone(); 5]);

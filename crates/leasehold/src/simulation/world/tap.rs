@@ -66,8 +66,8 @@ impl Tap {
                 "subscribe".to_owned()
             }
             ("SSUBSCRIBE", _) => "ssubscribe".to_owned(),
-            // A timer repeats this request, so the log leaves it out.
-            ("INFO", _) if arguments.is_empty() => return self.next_fault("info"),
+            // A timer repeats this request, so the log leaves it out. Only other requests name a single section.
+            ("INFO", _) if arguments.len() != 1 => return self.next_fault("info"),
             _ => return Fault::Pass,
         };
         let fault = self.next_fault(&request);

@@ -8,6 +8,7 @@ use fred::types::config::ConnectionConfig;
 use leasehold_fencing::redis_error::unwrap_script_error;
 
 use super::io_cause::{self, CLOSED_DURING_LOGIN};
+use super::loading::Loading;
 use super::{acl, cluster};
 use crate::backend::api::BackendError;
 use crate::backend::api::BackendErrorKind::{
@@ -95,6 +96,8 @@ pub(crate) struct ErrorDecoder {
     pub(crate) uses_tls: bool,
     /// The version from the last handshake. The ACL rule depends on it.
     pub(crate) version: Arc<Mutex<Option<acl::Version>>>,
+    /// Records each `LOADING`, whether a command or a connection attempt has got it.
+    pub(crate) loading: Arc<Loading>,
 }
 
 impl ErrorDecoder {
@@ -185,6 +188,9 @@ impl ErrorDecoder {
                     reply.strip_prefix(row.0).filter(|rest| !rest.starts_with(char::is_alphanumeric))?;
                 Some((detail.trim_start(), row))
             })?;
+        if code(reply) == "LOADING" {
+            self.loading.note();
+        }
         // A command was denied inside a script, which ran up to that point. Redis 6 and 7.0 have their own wording.
         if reply.contains("The user executing the script can't") || reply.contains("ACL failure") {
             kind = Denied;
@@ -195,6 +201,9 @@ impl ErrorDecoder {
         let mut message = message.replace("{reply}", reply).replace("{detail}", detail);
         if template == MISSING_PERMISSION {
             message += &acl::advice(&self.prefix, self.version());
+        }
+        if let Some(advice) = advice_for_non_local_key(reply) {
+            message = format!("{message}; {advice}");
         }
         let redirect = cluster::redirect(reply).map(Box::new);
         Some(BackendError { kind, message, may_have_run, redirect, detail: None })
@@ -316,6 +325,18 @@ pub(crate) fn ends_connection(error: &Error) -> bool {
     let is_one_of = |codes: &[&str]| codes.iter().any(|code| error.details().starts_with(code));
     is_one_of(&["CLUSTERDOWN", "NOAUTH", "WRONGPASS"])
         || (is_one_of(&["LOADING", "READONLY"]) && *HAS_FEATURE)
+}
+
+/// Returns the remedy if an error reply says that a script has used a key of another hash slot.
+///
+/// After one such script, the named versions give this reply to every script (valkey-io/valkey#5191).
+pub(crate) fn advice_for_non_local_key(reply: &str) -> Option<&'static str> {
+    // Valkey 9.1 has the first wording, and 9.0 the second.
+    let wordings = ["access a non local key", "access keys that don't hash to the same slot"];
+    wordings.iter().any(|wording| reply.contains(wording)).then_some(
+        "if every script fails, restart that node, as Valkey 9.0.0 to 9.0.7 and 9.1.0 to 9.1.3 need after a script has \
+         used keys of two hash slots",
+    )
 }
 
 /// Returns `true` if an error reply shows that the server is a replica.

@@ -13,6 +13,7 @@ pub(super) mod error;
 mod fields;
 mod io_cause;
 mod key_command;
+pub(super) mod loading;
 pub(super) mod message;
 pub(super) mod reply;
 pub(super) mod request;

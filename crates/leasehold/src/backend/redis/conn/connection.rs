@@ -9,7 +9,7 @@ use fred::bytes::Bytes;
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
 use fred::types::config::Config;
-use futures_util::future::{OptionFuture, join4};
+use futures_util::future::{OptionFuture, join5};
 use tokio::time::{Instant, timeout};
 
 use super::transport::{Client, Dialer, Purpose, TransportTask};
@@ -35,7 +35,8 @@ pub(crate) struct Handshake {
     pub(crate) identity: Option<Identity>,
     pub(crate) round_trip: Duration,
     pub(crate) is_cluster: bool,
-    /// The reply to `INFO server`, which is empty if the server refuses that.
+    /// The reply to `INFO server`, which is empty if the server refuses that. On a command connection, the reply to
+    /// `INFO persistence` follows it.
     pub(crate) info: String,
 }
 
@@ -54,12 +55,15 @@ impl Connection {
         let database = config.database.filter(|database| *database != 0 && purpose == Purpose::Commands);
         let attempt = async {
             let mut connection = Self::connect(dialer, config, purpose, errors, limit).await?;
-            let handshake = connection.handshake(name, database, errors).await;
+            let handshake = connection.handshake(purpose, name, database, errors).await;
             Ok((connection, handshake.map_err(|error| errors.connect(&error))?))
         };
         let timed_out = |_| Err(errors.connect(&Error::new(ErrorKind::Timeout, "")));
         let (connection, handshake) = timeout(limit, attempt).await.unwrap_or_else(timed_out)?;
         errors.set_version(info_field(&handshake.info, "redis_version:"));
+        if info_field(&handshake.info, "loading:") == Some("1") {
+            errors.loading.note();
+        }
         match unsupported_reason(&handshake.info).filter(|_| purpose != Purpose::Discovery) {
             Some(reason) => Err(BackendError::not_applied(
                 BackendErrorKind::Unsupported,
@@ -84,10 +88,11 @@ impl Connection {
         }
     }
 
-    /// Selects the database, names the connection and reads the client ID and `INFO server`, in one round trip.
+    /// Selects the database, names the connection and reads the client ID and `INFO`, in one round trip.
     /// Only the database is required: an ACL or a proxy may refuse the other commands.
     async fn handshake(
         &mut self,
+        purpose: Purpose,
         name: &str,
         database: Option<u8>,
         errors: &ErrorDecoder,
@@ -103,20 +108,27 @@ impl Connection {
             _ => reply.map(Some),
         };
         let sent = Instant::now();
-        let replies = join4(
+        let replies = join5(
             OptionFuture::from(database.map(|database| request("SELECT", &[&database.to_string()]))),
             request("CLIENT", &["SETNAME", name]),
             request("INFO", &["server"]),
+            // Redis 6 takes only one section at a time.
+            OptionFuture::from((purpose == Purpose::Commands).then(|| request("INFO", &["persistence"]))),
             request("CLIENT", &["ID"]),
         );
-        let (selected, _named, info, client_id) = tokio::select! {
+        let (selected, _named, info, persistence, client_id) = tokio::select! {
             biased;
             replies = replies => replies,
             // fred never completes a command that was queued after its task ended.
             _ = &mut self.task => return Err(Error::new_canceled()),
         };
         selected.transpose()?;
-        let info = optional(info)?.and_then(Value::into_string).unwrap_or_default();
+        let mut info = optional(info)?.as_ref().map(to_text).unwrap_or_default();
+        if let Some(Ok(persistence)) = persistence
+            && !info.is_empty()
+        {
+            info = format!("{info}\r\n{}", to_text(&persistence));
+        }
         let identity = Identity::new(&info, optional(client_id)?.and_then(|id| id.as_i64()));
         let is_cluster = mode(&info) == Some("cluster");
         Ok(Handshake { run_id: run_id(&info), identity, round_trip: sent.elapsed(), is_cluster, info })
@@ -150,6 +162,11 @@ fn unsupported_reason(info: &str) -> Option<String> {
 /// Returns `standalone`, `cluster` or `sentinel`. Valkey has its own name for the field.
 fn mode(info: &str) -> Option<&str> {
     info_field(info, "redis_mode:").or_else(|| info_field(info, "server_mode:"))
+}
+
+/// Returns the text of a reply such as that to `INFO`, which can repeat any bytes of paths, settings and errors.
+pub(crate) fn to_text(reply: &Value) -> String {
+    reply.as_str_lossy().unwrap_or_default().into_owned()
 }
 
 pub(crate) fn info_field<'a>(info: &'a str, name: &str) -> Option<&'a str> {

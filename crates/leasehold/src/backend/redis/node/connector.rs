@@ -12,18 +12,19 @@ use uuid::Uuid;
 
 use super::acknowledge::batches;
 use super::acknowledge::latest_call::LatestCall;
-use super::route::Routes;
 use super::acknowledge::witness::{NoWitness, Witness};
 use super::admission::{Admission, monitor};
 use super::backend::RedisNode;
 use super::destination::Destinations;
 use super::host_name;
 use super::push_state::{PushState, TrackingTarget};
+use super::route::Routes;
 use super::shard_channels::ShardChannels;
 use super::state::NodeState;
 use super::warnings::Warnings;
 use super::{batch, process, subscriber, supervise, tracking};
 use crate::backend::api::{PushHandler, Result};
+use crate::backend::redis::codec::loading::LoadingByAddress;
 use crate::backend::redis::codec::{Encoder, ErrorDecoder};
 use crate::backend::redis::conn::fred_transport::FredDialer;
 use crate::backend::redis::conn::redial::Redial;
@@ -58,6 +59,7 @@ pub(crate) struct Connector {
     pub(crate) client: Uuid,
     pub(crate) prefix: String,
     pub(crate) reported: Arc<Warnings>,
+    pub(crate) loading: Arc<LoadingByAddress>,
     pub(crate) pushes: PushHandler,
     pub(crate) background: Background,
     /// The runtime that gets a command connection of its own.
@@ -82,6 +84,7 @@ impl Connector {
             client,
             prefix: prefix.to_owned(),
             reported: Arc::default(),
+            loading: Arc::default(),
             pushes: PushHandler::default(),
             background,
             foreground,
@@ -139,6 +142,7 @@ impl Connector {
             silence,
             wants_push,
             witness,
+            ..
         } = self.clone();
         let (ack_jobs, ack_queue) = mpsc::channel(batches::QUEUE_CAPACITY);
         let (keys_to_track, tracking_queue) = mpsc::channel(tracking::QUEUE_CAPACITY);
@@ -217,6 +221,7 @@ impl Connector {
     fn errors(&self, endpoint: &Endpoint) -> ErrorDecoder {
         ErrorDecoder {
             version: Arc::default(),
+            loading: self.loading.get(endpoint.address()),
             address: endpoint.address().to_owned(),
             prefix: self.prefix.clone(),
             uses_tls: endpoint.uses_tls(),

@@ -3,8 +3,11 @@
 //! A restart can lose held locks, and their holders learn of that only once they have reconnected. Without a pause, the
 //! client that reconnects first would acquire those locks while their holders are still working.
 //!
-//! A new client cannot tell a restart from a first start. If its server has only just started, it waits for the rest of the
-//! pause. That *first pause* is no outage: it has a known end, and calls do not count it towards their time limits.
+//! A server's uptime includes the time for which it was loading its data, in which no holder could learn anything. A client
+//! that has seen the server load therefore pauses from its first normal reply, whatever the uptime.
+//!
+//! Otherwise a new client can only guess. If its server has only just started, or has recently loaded keys, it waits too.
+//! That *first pause* is no outage: it has a known end, and calls do not count it towards their time limits.
 //!
 //! Calls wait at the gate before they record a request. The request itself is checked too, because a recheck does not
 //! wait, and because the gate can close while a call waits for room in the window.

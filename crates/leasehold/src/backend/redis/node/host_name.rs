@@ -13,7 +13,6 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use fred::types::Value;
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 
@@ -22,7 +21,7 @@ use super::state::NodeState;
 use crate::backend::api::{BackendErrorKind, Result};
 use crate::backend::redis::codec::error::is_reply;
 use crate::backend::redis::codec::{ErrorDecoder, request};
-use crate::backend::redis::conn::connection::{info_field, to_bytes};
+use crate::backend::redis::conn::connection::{info_field, to_bytes, to_text};
 use crate::backend::redis::conn::{Client, Connection, Purpose};
 use crate::backend::redis::scripts::SCRIPTS;
 use crate::base::Keys;
@@ -170,7 +169,7 @@ impl Follower<'_> {
     async fn open_trial(&self, address: SocketAddr) -> Result<(Connection, Option<RunId>)> {
         let NodeState { dialer, endpoint, connection_name, config, errors, .. } = self.state;
         // The handshake must not change what the node knows about its current server.
-        let errors = ErrorDecoder { version: Arc::default(), ..errors.clone() };
+        let errors = ErrorDecoder { version: Arc::default(), loading: Arc::default(), ..errors.clone() };
         let endpoint = endpoint.pinned(address);
         let limit = self.state.attempt_limit();
         let opened = Connection::open(dialer, &endpoint, Purpose::Commands, connection_name, &errors, limit);
@@ -200,7 +199,7 @@ impl Follower<'_> {
         if !is_reply(&reply) {
             return Err(error);
         }
-        let replication = reply.ok().and_then(Value::into_string).unwrap_or_default();
+        let replication = reply.as_ref().map(to_text).unwrap_or_default();
         if info_field(&replication, "role:") == Some("slave") { Err(error) } else { Ok(()) }
     }
 }

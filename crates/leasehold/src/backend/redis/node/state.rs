@@ -15,13 +15,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::acknowledge::job::Job;
 use super::acknowledge::latest_call::LatestCall;
-use super::route::Routes;
 use super::acknowledge::witness::Witness;
 use super::admission::{Admission, Mark, Sample};
 use super::batch_queue::BatchQueue;
 use super::destination::Destinations;
 use super::process::Process;
 use super::push_state::{PushState, PushStatus, TrackingTarget};
+use super::route::Routes;
 use super::shard_channels::ShardChannels;
 use super::warnings::Warnings;
 use crate::backend::api::{BackendError, BackendErrorKind, PushHandler, Redirect, Result, Timeout};
@@ -99,16 +99,17 @@ impl NodeState {
         Arc::clone(&self.process.lock())
     }
 
-    /// Replaces the process with the one that `session` has reached. `info` is its reply to `INFO server`.
+    /// Replaces the process with the one that `session` has reached. `info` is from its handshake.
     pub(super) fn replace_process(&self, session: &Session, info: &str) {
-        let mut process = Process::new(session, info, self.clock.now());
-        if self.config.is_in_quorum {
-            // A server of a quorum casts no vote until it has settled, so it needs no pause.
-        } else if self.process().run_id.is_some() {
-            process.pause_if_young(info, self.address());
-        } else if !self.endpoint.is_local(session.client.resolved_address()) {
-            // Tests start a local server, and use it at once.
-            process.set_first_pause(info);
+        let mut process = Process::new(session, info, self.address(), self.clock.now());
+        // A server of a quorum casts no vote until it has settled, so it needs no pause.
+        if !self.config.is_in_quorum {
+            process.pause_after_loading(&self.errors.loading);
+            if self.process().run_id.is_some() {
+                process.pause_if_young(info);
+            } else {
+                process.set_first_pause(info, self.endpoint.is_local(session.client.resolved_address()));
+            }
         }
         let previous = std::mem::replace(&mut *self.process.lock(), Arc::new(process));
         previous.replaced.cancel();

@@ -67,7 +67,7 @@ struct Established {
     session: Arc<Session>,
     connection: Connection,
     destination: Arc<Destination>,
-    /// The reply to `INFO server`.
+    /// The handshake's replies to `INFO`.
     info: String,
     _end: DropGuard,
 }

@@ -95,7 +95,7 @@ fn overlap(a: &RangeInclusive<usize>, b: &RangeInclusive<usize>) -> bool {
 /// Returns `None` if the server refuses `INFO`, which an ACL or a hosting provider may do.
 async fn count_migration_commands(node: &RedisNode, timeout: Duration) -> Result<Option<u64>> {
     match node.query_for_scan("INFO", "commandstats", timeout).await {
-        Ok(reply) => Ok(reply.as_str().map(|statistics| migration_commands(&statistics))),
+        Ok(reply) => Ok(reply.as_str_lossy().map(|statistics| migration_commands(&statistics))),
         Err(error) if error.is_temporary() => Err(error),
         Err(_) => Ok(None),
     }

@@ -56,6 +56,7 @@ async fn kill_closes_only_the_previous_connection() {
         prefix: String::new(),
         uses_tls: false,
         version: std::sync::Arc::default(),
+        loading: std::sync::Arc::default(),
     };
     let open = async || {
         let (connection, handshake) = Connection::open(

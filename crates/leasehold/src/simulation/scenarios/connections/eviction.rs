@@ -165,7 +165,7 @@ fn renewal_that_its_own_release_overtakes_is_no_eviction() {
 fn client_notices_a_new_policy_and_repeats_a_failed_reading() {
     Fixture::run(Standalone, async |f| {
         report(&f, "noeviction", 5, [10, 0], 99);
-        f.tap().plans.push(("info", Box::new([Fault::Fail("ERR try again")].into_iter())));
+        f.tap().plans.push(("info", Box::new(std::iter::repeat_n(Fault::Fail("ERR try again"), 2))));
         let client = f.connect(f.builder().acknowledge(Ack::none())).await;
         sleep(READING).await;
         report(&f, "volatile-lru", 5, [10, 0], 99);

@@ -103,6 +103,46 @@ fn pause_counts_from_the_end_of_loading() {
     });
 }
 
+/// The server refuses connections while it loads, as it does to fred without a password.
+#[test]
+fn running_client_pauses_after_loading_that_took_over_a_minute() {
+    Fixture::run(Standalone, async |mut f| {
+        let lock = f.lock(LEASE).await;
+        f.deployment.restart(0, Duration::ZERO, false).await;
+        f.server(0, |server| server.set_loading(true));
+        sleep(SECOND * 70).await;
+        f.server(0, |server| server.set_loading(false));
+        assert_pending(PAUSE, lock.acquire()).await;
+        release(within(SECOND * 3, lock.acquire()).await.unwrap()).await;
+    });
+}
+
+#[test]
+fn client_without_info_pauses_after_a_call_has_got_loading() {
+    Fixture::run(Standalone, async |f| {
+        f.server(0, |server| server.set_denied(&["INFO"]));
+        let lock = f.lock(LEASE).await;
+        f.server(0, |server| server.set_loading(true));
+        let mut waiter = f.queue(&lock).await;
+        assert_pending(SECOND * 10, &mut waiter).await;
+        f.server(0, |server| server.set_loading(false));
+        assert_pending(PAUSE, &mut waiter).await;
+        release(ends_within(SECOND * 3, waiter).await.unwrap()).await;
+    });
+}
+
+#[test]
+fn new_client_pauses_for_a_minute_after_a_start_that_has_loaded_keys() {
+    Fixture::run(Standalone, async |mut f| {
+        release(hold(&f.lock(LEASE).await).await).await;
+        restart(&mut f, true).await;
+        sleep(SECOND * 55).await;
+        release(after_pause(f.lock(LEASE).await.no_wait().acquire()).await.unwrap()).await;
+        sleep(SECOND * 2).await;
+        release(within(MOMENT, hold(&f.lock(LEASE).await)).await).await;
+    });
+}
+
 #[test]
 fn second_restart_gets_a_whole_pause() {
     Fixture::run(Standalone, async |mut f| {

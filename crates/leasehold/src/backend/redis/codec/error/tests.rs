@@ -6,6 +6,7 @@ fn decoder() -> ErrorDecoder {
         prefix: "app:".to_owned(),
         uses_tls: false,
         version: Arc::default(),
+        loading: Arc::default(),
     }
 }
 
@@ -67,6 +68,17 @@ fn permission_error_includes_the_acl_rule() {
     assert!(error.message.contains("~app:* ~{app:* &app:push:* +evalsha"), "{error}");
     let error = decoder().reply("NOAUTH Authentication required.").unwrap();
     assert!(!error.message.contains("app:"), "a rule does not help without a login: {error}");
+}
+
+#[test]
+fn error_of_a_node_that_fails_every_script_names_the_restart() {
+    for reply in [
+        "ERR Attempted to access a non local key in a cluster node script: on @user_script:1.",
+        "ERR Command 'get' in script attempted to access keys that don't hash to the same slot script: 1f, on @user_script:1.",
+    ] {
+        let error = decoder().reply(reply).unwrap();
+        assert!(error.message.contains("restart that node"), "{error}");
+    }
 }
 
 #[test]

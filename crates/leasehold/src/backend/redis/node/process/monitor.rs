@@ -6,16 +6,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use fred::types::Value;
 use futures_util::future::join3;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, info};
 
+use super::reader::Reader;
 use super::{PAUSE, Process};
 use crate::backend::api::{BackendError, Locks, Push, Result};
-use crate::backend::redis::codec::error::{ends_connection, is_reply};
 use crate::backend::redis::conn::Link;
-use crate::backend::redis::conn::connection::to_bytes;
+use crate::backend::redis::conn::connection::{to_bytes, to_text};
 use crate::backend::redis::node::acknowledge::counter::Counter;
 use crate::backend::redis::node::acknowledge::listing::Listing;
 use crate::backend::redis::node::state::NodeState;
@@ -41,16 +40,31 @@ pub(crate) async fn run(state: Arc<NodeState>) {
         loop {
             let process = state.process();
             let all =
-                join3(end_pause(&state, &process), poll(&state, &process), check_crdt(&state, &process));
+                join3(end_pauses(&state, &process), poll(&state, &process), check_crdt(&state, &process));
             process.replaced.run_until_cancelled(all).await;
         }
     };
     state.closed.run_until_cancelled(Box::pin(work)).await;
 }
 
-/// Checks this client's holds, and ends the pause once other clients have had the time to check theirs.
-async fn end_pause(state: &NodeState, process: &Process) {
-    let Some(restarted) = process.pause() else { return };
+/// Ends each pause. Never returns.
+async fn end_pauses(state: &NodeState, process: &Process) {
+    loop {
+        if process.pause().is_none() {
+            process.loading.until_noted().await;
+        }
+        wait_for_holders(state, process).await;
+        // After another `LOADING`, the holders need their time again.
+        if !process.loading.is_noted() {
+            process.pause.replace(None);
+            // The waiters rejoin their queues now, or new calls would overtake them.
+            state.pushes.notify(Push::Missed);
+        }
+    }
+}
+
+/// Checks this client's holds, and waits until other clients have had the time to check theirs.
+async fn wait_for_holders(state: &NodeState, process: &Process) {
     info!(server = state.address(), pause = ?PAUSE, "the server has restarted; pausing acquisitions");
     // A server that is loading its data accepts connections, but cannot tell a holder of its loss yet.
     let mut failures = 0_u32;
@@ -59,21 +73,20 @@ async fn end_pause(state: &NodeState, process: &Process) {
         sleep(state.retry_delay(failures)).await;
         failures = failures.saturating_add(1);
     }
-    process.pause.replace(Some(restarted));
+    process.pause.replace(Some(BackendError::restarted(state.address())));
+    process.loading.clear();
     // A reconnect alone checks only the tracked holds.
     state.pushes.notify(Push::Moved(Locks::new(|_| true)));
     sleep(PAUSE).await;
-    process.pause.replace(None);
-    // The waiters rejoin their queues now, or new calls would overtake them.
-    state.pushes.notify(Push::Missed);
 }
 
 /// Takes one reading after another. Never returns.
 async fn poll(state: &NodeState, process: &Process) {
+    let mut reader = Reader::new(state, process);
     let mut counter = Counter::new(state, process);
     let mut failures = 0_u32;
     loop {
-        if let Err(error) = check(state, process, &mut counter).await {
+        if let Err(error) = check(state, process, &mut reader, &mut counter).await {
             debug!(server = state.address(), %error, "cannot check the server");
             process.replicas.note_failure(error);
             sleep(RETRIES.delay(failures, &state.rng)).await;
@@ -91,8 +104,13 @@ async fn poll(state: &NodeState, process: &Process) {
     }
 }
 
-async fn check(state: &NodeState, process: &Process, counter: &mut Counter<'_>) -> Result<()> {
-    let info = read_info(state, process).await?;
+async fn check(
+    state: &NodeState,
+    process: &Process,
+    reader: &mut Reader<'_>,
+    counter: &mut Counter<'_>,
+) -> Result<()> {
+    let info = reader.read().await?;
     process.eviction.note_reading(state.address(), &info);
     state.reported.check_info(state.address(), &info);
     counter.update(Listing::parse(&info, process.channel_id.is_some())).await
@@ -102,27 +120,7 @@ async fn check(state: &NodeState, process: &Process, counter: &mut Counter<'_>) 
 async fn check_crdt(state: &NodeState, process: &Process) {
     if let Some(session) = state.links.pick(Link::Background).filter(|_| process.allows_info) {
         let reply = session.client.send("INFO", to_bytes(&["crdt"]), Some(state.command_timeout())).await;
-        let info = reply.ok().and_then(Value::into_string).unwrap_or_default();
+        let info = reply.as_ref().map(to_text).unwrap_or_default();
         state.reported.check_info(state.address(), &info);
     }
-}
-
-/// Returns the reply to `INFO`, which is empty if the server refuses the command.
-async fn read_info(state: &NodeState, process: &Process) -> Result<String> {
-    let session = state.session(Link::Background, state.config.command_timeout).await?;
-    // Each denied `INFO` would enter the server's ACL log.
-    if !process.allows_info {
-        return Ok(String::new());
-    }
-    // Redis 6 cannot select several sections. This bypasses the link's timing, so that an idle client does not replace
-    // connections to a slow server.
-    let reply = session.client.send("INFO", Vec::new(), Some(state.command_timeout())).await;
-    if let Err(error) = &reply {
-        // A proxy can refuse the command with any text.
-        let is_temporary = state.errors.reply(error.details()).is_some_and(|error| error.is_temporary());
-        if !is_reply(&reply) || ends_connection(error) || is_temporary {
-            return Err(state.errors.command(error));
-        }
-    }
-    Ok(reply.ok().and_then(Value::into_string).unwrap_or_default())
 }
