@@ -74,7 +74,8 @@ fn replicas(primary: &ServerInfo, acknowledgement: Acknowledgement) -> Finding {
         (_, TestWrite::WaitFailed(error)) => Finding::warn(
             WHAT,
             format!("WAIT failed: {error}"),
-            "locks work, but do not wait for any replica: allow WAIT, with +wait in an ACL",
+            "locks do not wait for any replica if the server refuses the command, and can fail after another error: \
+             allow WAIT, with +wait in an ACL, or use --replicas 0",
         ),
         (Acknowledgement::Strict(required), _) if acknowledged < required => Finding::fail(
             WHAT,
@@ -104,8 +105,9 @@ fn replica_delay(delay: Duration) -> Finding {
         return Finding::ok(WHAT, found);
     }
     let advice = format!(
-        "each acquisition waits for the slowest replica, so a contended lock serves at most {:.0} holds per second: \
-         move a distant replica closer or detach it, or use --replicas 0 and check fencing tokens in your stores; \
+        "each acquisition and fenced call waits for the slowest replica, so a contended lock serves at most {:.0} holds \
+         per second, or half as many with a fenced call in each: move a distant replica closer or detach it, set \
+         repl-disable-tcp-nodelay no, or use --replicas 0 and check fencing tokens in your stores; \
          on Redis 8.6 or 8.8, set io-threads 1, because with more threads a quiet server can take 50 to 90 ms for \
          each WAIT",
         delay.as_secs_f64().recip().ceil()

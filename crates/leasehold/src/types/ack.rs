@@ -46,14 +46,17 @@ use std::time::Duration;
 /// If the server hides its replicas, the client tests for them with a write and `WAIT` instead, on one more connection. Unless
 /// the Sentinels or the slot map list replicas, the first acquisition waits at most 100 ms for that test, and a slower replica
 /// counts only from the next test. If the server answers `INFO`, the client stops those tests after 30 s without a call, and
-/// its next acquisition waits for one again. A link that `INFO` shows without an acknowledged write, such as a replica that is loading its snapshot, gets a
-/// first test of 150 ms.
+/// its next acquisition waits for one again.
 ///
-/// If the server refuses `WAIT`, the client does without it, warns once if it knows of replicas, and tries again every 5
-/// minutes. Once `WAIT` has worked on a server process, only `NOPERM` has that effect, and any other error is an outage.
+/// A listed replica gets a first test of 0.5 s if `INFO` shows no acknowledged write of it, or may come from a proxy. The test
+/// ends once all listed replicas have acknowledged, so it delays a call only beside one that is not ready.
 ///
-/// **The slowest replica limits a contended lock,** because each hand-over waits for it. The client warns once if replicas add
-/// over 20 ms to each acquisition.
+/// If the server refuses the command `WAIT`, as with "unknown command" or `NOPERM`, the client does without it, warns once if it
+/// knows of replicas, and tries again every 5 minutes. Once `WAIT` has worked on a server process, only `NOPERM` has that effect.
+/// Any other error is an outage if the client has counted a replica, or the server lists one.
+///
+/// **The slowest replica limits a contended lock,** because each hand-over and each fenced Redis call waits for it. The client
+/// warns once if replicas add over 20 ms to each acquisition.
 ///
 /// # A fixed count
 ///

@@ -162,7 +162,7 @@ async fn send_with_wait(
     if touches().next().is_some() && last.first().is_some_and(Result::is_err) && connection.is_reusable {
         // The server may lack the script, or the error may concern only that job's key.
         let commands = touches().map(|touch| touch.command(true)).chain([wait_command(ack)]).collect();
-        last = connection.send(state, commands, ack.limit()).await?;
+        last = connection.send(state, commands, ack.limit()).await.map_err(BackendError::after_write)?;
     }
     let wait_reply = last.pop().ok_or_else(|| BackendError::unexpected_reply("WAIT"))?;
     let touched = last.into_iter().reduce(Result::or).map_or(Ok(()), |reply| reply.map(drop));

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::job::Touch;
 use crate::backend::api::{BackendError, BackendErrorKind, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_demotion, is_reply};
-use crate::backend::redis::conn::connection::{info_field, to_bytes};
+use crate::backend::redis::conn::connection::{info_field, to_bytes, to_text};
 use crate::backend::redis::conn::transport::Command;
 use crate::backend::redis::conn::{Connection, Endpoint, Link, Purpose};
 use crate::backend::redis::node::destination::Destination;
@@ -24,6 +24,10 @@ use crate::types::Ack;
 
 /// The most connections that one attempt opens, if the address also leads to replicas.
 const MAX_OPENS: usize = 8;
+
+/// Parts of the errors with which servers and proxies refuse a command, in lower case. The last is that of `WAITAOF`.
+const REFUSALS: [&str; 5] =
+    ["unknown command", "unsupported command", "not allowed", "not support", "appendonly is disabled"];
 
 pub(crate) struct AckConnection {
     connection: Connection,
@@ -93,7 +97,7 @@ impl AckConnection {
     async fn reaches_replica(&mut self, state: &NodeState) -> Result<bool> {
         let mut replies =
             self.send(state, vec![("INFO", to_bytes(&["replication"]))], Duration::ZERO).await?;
-        let info = replies.pop().and_then(|reply| reply.ok()?.into_string()).unwrap_or_default();
+        let info = replies.pop().and_then(|reply| reply.as_ref().map(to_text).ok()).unwrap_or_default();
         Ok(info_field(&info, "role:") == Some("slave"))
     }
 
@@ -163,6 +167,8 @@ pub(super) struct Acknowledged {
 }
 
 /// Interprets the reply to [`wait_command`]. Fails with `Unsupported` if the server refuses the command.
+///
+/// Each error may follow an applied write, so it has `may_have_run` and no redirection.
 pub(super) fn read_wait(state: &NodeState, ack: Ack, reply: &Result<Value, Error>) -> Result<Acknowledged> {
     let server = state.address();
     let command = if ack.fsync { "WAITAOF" } else { "WAIT" };
@@ -178,25 +184,33 @@ pub(super) fn read_wait(state: &NodeState, ack: Ack, reply: &Result<Value, Error
             let message = format!("{server} is no longer a primary, so no replica acknowledged the write");
             return Err(BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message));
         }
-        Err(error) if ends_connection(error) => return Err(state.errors.command(error)),
-        Err(error) if !is_reply(reply) || state.errors.command(error).kind == BackendErrorKind::Refusing => {
-            return Err(state.errors.command(error));
-        }
         Err(error) => {
-            let reason = error.details().split(", with args").next().unwrap_or_default();
-            let message = format!(
-                "{server} refuses {command} ({reason}); allow it, or turn off acknowledgement with `?replicas=0`"
-            );
-            // A proxy can reply with any error while it replaces its primary.
-            let is_temporary = state.process().replicas.has_wait_worked() && !reason.starts_with("NOPERM");
-            let kind =
-                if is_temporary { BackendErrorKind::Unavailable } else { BackendErrorKind::Unsupported };
-            return Err(BackendError::maybe_applied(kind, message));
+            let decoded = state.errors.command(error);
+            if ends_connection(error) || !is_reply(reply) || decoded.kind == BackendErrorKind::Refusing {
+                return Err(BackendError { redirect: None, ..decoded }.after_write());
+            }
+            return Err(explain_error(state, command, error));
         }
     };
     state.process().replicas.note_wait_worked();
     let replicas = replicas.try_into().map_err(|_| BackendError::unexpected_reply(command))?;
     Ok(Acknowledged { replicas, lacks_fsync: on_disk < 1 })
+}
+
+/// Converts an error reply to `command` that is not one of the server's known states.
+fn explain_error(state: &NodeState, command: &str, error: &Error) -> BackendError {
+    const TURN_OFF: &str = "turn off acknowledgement with `?replicas=0`";
+    let server = state.address();
+    let reason = error.details().split(", with args").next().unwrap_or_default();
+    let lower_case = reason.to_ascii_lowercase();
+    let reads_as_refusal = REFUSALS.iter().any(|refusal| lower_case.contains(refusal));
+    // A proxy can reply with any error while it replaces its primary.
+    if reason.starts_with("NOPERM") || (reads_as_refusal && !state.process().replicas.has_wait_worked()) {
+        let message = format!("{server} refuses {command} ({reason}); allow it, or {TURN_OFF}");
+        return BackendError::maybe_applied(BackendErrorKind::Unsupported, message);
+    }
+    let message = format!("{command} failed on {server} ({reason}); if that persists, {TURN_OFF}");
+    BackendError::maybe_applied(BackendErrorKind::Unavailable, message)
 }
 
 /// Returns `true` if the error of a script or of `WAIT` shows that the server has become a replica.

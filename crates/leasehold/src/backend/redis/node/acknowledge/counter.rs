@@ -1,8 +1,8 @@
 //! Takes the first count of a primary's replicas, and raises it.
 //!
 //! The first count trusts `INFO` where it can, so that it adds no round trip to the first acquisition. Any other replica
-//! needs a *trial*: a write, followed by `WAIT` for one more replica. Trials have their own connection, because one that
-//! fails would block renewals.
+//! needs a *trial*: a write, followed by `WAIT` for the listed replicas, or else for one more. Trials have their own
+//! connection, because one that fails would block renewals.
 
 use std::time::Duration;
 
@@ -22,9 +22,6 @@ use crate::types::{Ack, AckPolicy};
 /// How long a call waits for a trial if no replica is known to exist, apart from the round trips.
 const SHORT_TRIAL: Duration = Duration::from_millis(80);
 
-/// The same if the server has a replica that may not be ready. Dragonfly answers `WAIT` only every 100 ms.
-const LINK_TRIAL: Duration = Duration::from_millis(150);
-
 /// A client without a call for this long is idle.
 const IDLE_AFTER: Duration = Duration::from_secs(30);
 
@@ -41,8 +38,10 @@ pub(crate) struct Counter<'a> {
 struct Trial {
     /// The replicas that have acknowledged so far.
     found: u32,
+    /// The replicas that are known to exist. They share one [`SLOW_WAIT`], however many of them are not ready.
+    listed: u32,
     enough: u32,
-    /// Without a limit, each further replica gets [`SLOW_WAIT`].
+    /// Without a limit, only the server's reply to `WAIT` ends the trial, so a slow primary hides no replica.
     limit: Option<Duration>,
 }
 
@@ -91,21 +90,20 @@ impl<'a> Counter<'a> {
         let Self { state, process, .. } = *self;
         let listed = state.witness.listed_replicas().await?;
         let mut trial = match listing {
-            Listing::Shown { online, proven } => {
-                Trial { found: proven, enough: online, limit: Some(LINK_TRIAL) }
-            }
-            // Replicas that are known to exist get the usual time.
-            _ if listed > 0 => Trial { found: 0, enough: listed, limit: None },
-            Listing::Undescribed => Trial { found: 0, enough: u32::MAX, limit: Some(LINK_TRIAL) },
-            Listing::Unclear | Listing::Hidden => {
-                Trial { found: 0, enough: u32::MAX, limit: Some(SHORT_TRIAL) }
-            }
+            Listing::Shown { online, proven } => Trial::of_listed(proven, online),
+            Listing::Unproven { online } => Trial::of_listed(0, online.max(listed)),
+            _ if listed > 0 => Trial::of_listed(0, listed),
+            // A later trial finds the replicas that this one misses.
+            _ => Trial { found: 0, listed: 0, enough: u32::MAX, limit: Some(SHORT_TRIAL) },
         };
-        // A later trial finds the replicas that this one misses.
-        if let Some(refusal) = self.run(touch, &mut trial).await {
-            process.replicas.start(0, listed > 0 || listing != Listing::Hidden);
-            note_refused_wait(state, process, &refusal);
-            return Ok(());
+        match self.run(touch, &mut trial).await {
+            Ok(()) => {}
+            Err(refusal) if refusal.kind == BackendErrorKind::Unsupported => {
+                process.replicas.start(0, listed > 0 || listing != Listing::Hidden);
+                note_refused_wait(state, process, &refusal);
+                return Ok(());
+            }
+            Err(_) => trial.trust_listing(),
         }
         let found = trial.found;
         if found < listed {
@@ -134,37 +132,51 @@ impl<'a> Counter<'a> {
         let Self { state, process, .. } = *self;
         let may_rise = || process.replicas.count_to_raise(state.clock.now());
         let Some(count) = may_rise() else { return };
-        let enough = if let Listing::Shown { online, .. } = listing { online } else { u32::MAX };
-        let mut trial = Trial { found: count, enough, limit: self.is_due().then_some(SHORT_TRIAL) };
-        let refusal = self.run(touch, &mut trial).await;
+        let limit = self.is_due().then_some(SHORT_TRIAL);
+        let mut trial = match listing {
+            Listing::Shown { online, .. } => Trial::of_listed(count, online),
+            Listing::Unproven { online } => Trial { found: count, listed: online, enough: u32::MAX, limit },
+            Listing::Unclear | Listing::Hidden => Trial { found: count, listed: 0, enough: u32::MAX, limit },
+        };
+        let error = self.run(touch, &mut trial).await.err();
         // The count may have fallen during the trial.
         if trial.found > count && may_rise() == Some(count) {
             let replicas = trial.found;
             process.replicas.raise(replicas, state.clock.now());
             info!(server = state.address(), replicas, "more replicas acknowledge; locks wait for them");
         }
-        if let Some(refusal) = refusal {
+        if let Some(refusal) = error.filter(|error| error.kind == BackendErrorKind::Unsupported) {
             note_refused_wait(state, process, &refusal);
         }
     }
 
-    /// Runs a trial, unless it has nothing to find. Returns the error with which the server refuses `WAIT`, if it does.
-    async fn run(&mut self, touch: &Command, trial: &mut Trial) -> Option<BackendError> {
+    /// Runs a trial, unless it has nothing to find. Fails with `Unsupported` only if the server refuses `WAIT`.
+    async fn run(&mut self, touch: &Command, trial: &mut Trial) -> Result<()> {
         let state = self.state;
         let open = self.connection.take();
         if trial.found >= trial.enough {
-            return None;
+            return Ok(());
         }
         let report = |error: &_| debug!(server = state.address(), %error, "cannot test the replicas");
-        let opened = AckConnection::reuse_or_open(open, state).await.inspect_err(report).ok()?;
+        let opened =
+            AckConnection::reuse_or_open(open, state).await.inspect_err(report).map_err(before_wait)?;
         let limit = trial.limit.map_or(Duration::MAX, |limit| limit + state.links.round_trip() * 2);
         let steps = trial.find_replicas(state, self.connection.insert(opened), touch);
-        let error = timeout(limit, steps).await.ok()?.inspect_err(report).err()?;
-        (error.kind == BackendErrorKind::Unsupported).then_some(error)
+        timeout(limit, steps).await.unwrap_or(Ok(())).inspect_err(report)
     }
 }
 
 impl Trial {
+    /// Returns a trial that ends once the `listed` replicas have acknowledged.
+    fn of_listed(found: u32, listed: u32) -> Self {
+        Self { found, listed, enough: listed, limit: None }
+    }
+
+    /// Counts the listed replicas, because an error is no evidence against them. The calls' own waits then test them.
+    fn trust_listing(&mut self) {
+        self.found = self.found.max(self.listed);
+    }
+
     /// Raises `found` while more replicas acknowledge promptly. Fails with `Unsupported` if `WAIT` is refused.
     async fn find_replicas(
         &mut self,
@@ -173,19 +185,28 @@ impl Trial {
         touch: &Command,
     ) -> Result<()> {
         while self.found < self.enough {
-            let ack = Ack::replicas(self.found + 1).timeout(SLOW_WAIT);
+            let ack = Ack::replicas(self.listed.max(self.found + 1)).timeout(SLOW_WAIT);
             let replies = connection.send(state, vec![touch.clone(), wait_command(ack)], SLOW_WAIT).await?;
             let [written, waited] = &replies[..] else { return Err(BackendError::unexpected_reply("WAIT")) };
             if let Err(error) = written {
                 // Without a write, `WAIT` proves nothing. The lock may have moved, or the user may not use it.
-                return Err(BackendError { kind: BackendErrorKind::Refusing, ..state.errors.command(error) });
+                return Err(before_wait(state.errors.command(error)));
             }
-            let replicas = read_wait(state, ack, waited)?.replicas;
-            if replicas <= self.found {
+            let acknowledged = read_wait(state, ack, waited);
+            // If such an error persists, no later trial would find the replicas either.
+            if acknowledged.as_ref().is_err_and(|error| error.kind == BackendErrorKind::Unavailable) {
+                self.trust_listing();
+            }
+            self.found = self.found.max(acknowledged?.replicas);
+            if self.found < ack.replicas {
                 break;
             }
-            self.found = replicas;
         }
         Ok(())
     }
+}
+
+/// Converts the error of a step that precedes `WAIT`, so that it is not taken for a refusal of that command.
+fn before_wait(error: BackendError) -> BackendError {
+    BackendError { kind: BackendErrorKind::Refusing, ..error }
 }

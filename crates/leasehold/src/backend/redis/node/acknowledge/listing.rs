@@ -8,9 +8,9 @@ pub(crate) enum Listing {
     /// Of the `online` links, `proven` have acknowledged a write. The others may be loading their snapshot, or may have had
     /// nothing to acknowledge yet.
     Shown { online: u32, proven: u32 },
-    /// The server counts its replicas, but has no lines for them.
-    Undescribed,
-    /// The lines may be placeholders, or may describe another server.
+    /// The server has `online` replicas, but has no lines for them, or its lines may describe another server.
+    Unproven { online: u32 },
+    /// The lines are placeholders, or may describe another server, and none shows an online replica.
     Unclear,
     /// The server refuses the command, or omits the section.
     Hidden,
@@ -23,13 +23,13 @@ impl Listing {
         match info_field(info, "connected_slaves:") {
             None => return Self::Hidden,
             Some("0") => return Self::Shown { online: 0, proven: 0 },
-            Some(_) if links.is_empty() => return Self::Undescribed,
+            Some(count) if links.is_empty() => return Self::unproven(count.parse().unwrap_or(0)),
             Some(_) => {}
         }
         let has = |link: &str, field| link.split(',').any(|other| other == field);
         // `redis-cli --replica` looks like this, and never acknowledges. So does the placeholder of some hosted services.
         links.retain(|link| !(has(link, "port=0") && has(link, "offset=0")));
-        if links.is_empty() || !is_identified {
+        if links.is_empty() {
             return Self::Unclear;
         }
         let mut online = 0;
@@ -39,7 +39,11 @@ impl Listing {
             online += 1;
             proven += u32::from(!has(link, "offset=0"));
         }
-        Self::Shown { online, proven }
+        if is_identified { Self::Shown { online, proven } } else { Self::unproven(online) }
+    }
+
+    fn unproven(online: u32) -> Self {
+        if online > 0 { Self::Unproven { online } } else { Self::Unclear }
     }
 }
 

@@ -96,7 +96,10 @@ impl<'a> Wait<'a> {
                 return Ok(());
             }
             ack = ack.timeout(step);
-            let replies = connection.send(state, vec![wait_command(ack)], step).await?;
+            let replies = connection
+                .send(state, vec![wait_command(ack)], step)
+                .await
+                .map_err(BackendError::after_write)?;
             reply = replies.into_iter().next().ok_or_else(|| BackendError::unexpected_reply("WAIT"))?;
         }
     }
@@ -113,9 +116,10 @@ impl<'a> Wait<'a> {
         if history.costly_waits == COSTLY_WAITS && is_new(&state.reported.costly_replicas) {
             warn!(
                 server = state.address(),
-                "waiting for the slowest replica adds about {} ms to each acquisition, so one lock serves at most {:.0} \
-                 holds a second; move or detach a distant replica, turn off the server's io-threads, or use \
-                 `?replicas=0` and fence your writes",
+                "waiting for the slowest replica adds about {} ms to each acquisition and fenced call, so one lock serves \
+                 at most {:.0} holds a second, or half as many with a fenced call in each; move or detach a distant \
+                 replica, turn off the server's io-threads and repl-disable-tcp-nodelay, or use `?replicas=0` and fence \
+                 your writes",
                 added.as_millis(),
                 elapsed.as_secs_f64().recip(),
             );

@@ -157,6 +157,11 @@ fn no_write_runs_twice_and_each_error_says_whether_it_may_have_run() {
         let migration = async {
             sleep(SECOND * 5).await;
             f.deployment.reshard("a", 20).await;
+            // Some calls then get no connection in time.
+            f.world.network().delay_handshakes(f.process.host, SECOND * 2);
+            f.world.network().reset_all(f.process.host);
+            sleep(SECOND).await;
+            f.world.network().delay_handshakes(f.process.host, Duration::ZERO);
         };
         let (results, ()) = join!(join_all((0..400).map(write)), migration);
         f.world.network().on_request(f.process.host, |_| None);

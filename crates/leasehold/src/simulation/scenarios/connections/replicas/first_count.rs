@@ -16,6 +16,62 @@ fn the_first_acquisition_does_not_overtake_the_first_count() {
 }
 
 #[test]
+fn the_first_acquisition_waits_for_a_distant_replica_that_has_acknowledged_nothing_yet() {
+    for listing in [NEW_REPLICA, UNDESCRIBED, WITHOUT_OFFSET] {
+        Fixture::run(OneAddress, async |f| {
+            show_replicas(&f, Some(listing));
+            delay_replica(&f, ms(450));
+            let _guard = hold(&unused_lock(&f).await).await;
+            assert!(f.has(1, NAME), "{listing:?}");
+        });
+    }
+}
+
+#[test]
+fn the_first_trial_ends_at_the_listed_number() {
+    for listing in [NEW_REPLICA, UNDESCRIBED, WITHOUT_OFFSET] {
+        Fixture::run(OneAddress, async |f| {
+            show_replicas(&f, Some(listing));
+            let elapsed = time_acquisition(&unused_lock(&f).await).await;
+            assert!(elapsed <= ms(40), "{elapsed:?} with {listing:?}");
+        });
+    }
+}
+
+#[test]
+fn a_short_first_call_succeeds_beside_a_loading_replica() {
+    const TWO_NEW_REPLICAS: &str = "connected_slaves:2\r\n\
+        slave0:ip=10.0.0.2,port=6379,state=online,offset=0,lag=0\r\n\
+        slave1:ip=10.0.0.3,port=6379,state=online,offset=0,lag=0\r\n";
+    for (layout, listing, replicas) in [(Standalone, NEW_REPLICA, 0), (OneAddress, TWO_NEW_REPLICAS, 1)] {
+        for max_wait in [None, Some(ms(250))] {
+            Fixture::run(layout, async |f| {
+                f.world.network().latency = 5..=5;
+                show_replicas(&f, Some(listing));
+                let lock = unused_lock(&f).await;
+                let call = max_wait.map_or_else(|| lock.no_wait(), |limit| lock.max_wait(limit));
+                let _guard = call.acquire().await.unwrap();
+                assert_eq!(count(&lock), replicas);
+            });
+        }
+    }
+}
+
+#[test]
+fn a_first_trial_without_a_reply_does_not_discount_a_listed_replica() {
+    for fault in [RequestFault::Lost, RequestFault::Delayed(SECOND)] {
+        Fixture::run(OneAddress, async |f| {
+            show_replicas(&f, Some(NEW_REPLICA));
+            let lock = unused_lock(&f).await;
+            let mut fault = Some(fault);
+            f.world.network().on_request(f.process.host, move |name| fault.take_if(|_| name == b"WAIT"));
+            let _guard = lock.acquire().await.unwrap();
+            assert_eq!(count(&lock), 1);
+        });
+    }
+}
+
+#[test]
 fn a_new_client_does_not_wait_for_a_replica_whose_loss_is_confirmed() {
     for layout in [Sentinel, Cluster] {
         Fixture::run(layout, async |f| {

@@ -9,8 +9,10 @@ mod falling;
 mod first_count;
 mod growth;
 mod leases;
+mod proxy;
 mod restricted;
 mod rising;
+mod wait_errors;
 mod witnesses;
 
 use std::collections::BTreeMap;
@@ -33,6 +35,22 @@ const WITNESS_LIMIT: Duration = ms(700);
 
 const FALL: &str = "replicas acknowledge in time";
 const RISE: &str = "more replicas acknowledge";
+const CANNOT_WAIT: &str = "cannot wait for the server's replicas";
+
+// Replies to `INFO replication`.
+const NEW_REPLICA: &str =
+    "connected_slaves:1\r\nslave0:ip=10.0.0.2,port=6379,state=online,offset=0,lag=0\r\n";
+const PLACEHOLDER: &str = "connected_slaves:1\r\nslave0:ip=0.0.0.0,port=0,state=online,offset=0,lag=0\r\n";
+const UNDESCRIBED: &str = "connected_slaves:1\r\n";
+const WITHOUT_OFFSET: &str = "connected_slaves:1\r\nslave0:ip=10.0.0.2,port=6379,state=online,lag=0\r\n";
+
+/// Sets the primary's reply to `INFO replication`. Like Dragonfly, a server that omits the offset does not identify itself.
+fn show_replicas(f: &Fixture, listing: Option<&'static str>) {
+    f.server(0, |server| {
+        server.set_replication_info(listing);
+        server.set_denied(if listing == Some(WITHOUT_OFFSET) { &["CLIENT"] } else { &[] });
+    });
+}
 
 /// Returns a client and its lock, after a first acquisition.
 async fn used_client(f: &Fixture, builder: crate::ClientBuilder) -> (Client, Lock) {

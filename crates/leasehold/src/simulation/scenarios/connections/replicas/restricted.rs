@@ -2,15 +2,6 @@
 
 use super::*;
 
-const CANNOT_WAIT: &str = "cannot wait for the server's replicas";
-
-/// The replies to `INFO replication` of servers that hide their replicas, or list some that never acknowledge.
-const UNCLEAR_REPLIES: [&str; 3] = [
-    "",
-    "role:master\r\nconnected_slaves:1\r\n",
-    "role:master\r\nconnected_slaves:1\r\nslave0:ip=0.0.0.0,port=0,state=online,offset=0,lag=0\r\n",
-];
-
 #[test]
 fn a_denied_wait_stops_nothing_and_warns_once_if_there_are_replicas() {
     for (layout, warnings) in [(Standalone, 0), (OneAddress, 1), (Sentinel, 1)] {
@@ -41,15 +32,14 @@ fn the_client_uses_wait_once_it_is_allowed() {
 #[test]
 fn hidden_replicas_are_counted_by_a_short_trial() {
     for (layout, replicas) in [(Standalone, 0), (OneAddress, 1)] {
-        for reply in UNCLEAR_REPLIES {
+        for reply in ["", PLACEHOLDER] {
             Fixture::run(layout, async |f| {
                 f.server(0, |server| server.set_replication_info(Some(reply)));
                 let lock = unused_lock(&f).await;
                 // An acquisition that waits for a replica opens a connection, and needs about ten round trips.
                 let usual = if replicas == 0 { ms(4) } else { ms(20) };
                 let elapsed = time_acquisition(&lock).await;
-                let trial = if reply == UNCLEAR_REPLIES[1] { ms(170) } else { MOMENT };
-                assert!(elapsed <= usual + trial, "{elapsed:?} with {reply:?}");
+                assert!(elapsed <= usual + MOMENT, "{elapsed:?} with {reply:?}");
                 assert_eq!(count(&lock), replicas);
             });
         }
@@ -93,16 +83,6 @@ fn a_distant_hidden_replica_is_counted_at_once_if_the_sentinels_list_it() {
     Fixture::run(Sentinel, async |f| {
         f.server(0, |server| server.set_replication_info(Some("")));
         delay_replica(&f, MOMENT * 3);
-        assert_eq!(count(&used_lock(&f).await), 1);
-    });
-}
-
-/// Dragonfly checks its replicas only every 100 ms.
-#[test]
-fn a_replica_that_is_not_described_has_over_100_ms_for_the_first_trial() {
-    Fixture::run(OneAddress, async |f| {
-        f.server(0, |server| server.set_replication_info(Some(UNCLEAR_REPLIES[1])));
-        delay_replica(&f, ms(110));
         assert_eq!(count(&used_lock(&f).await), 1);
     });
 }

@@ -23,9 +23,10 @@ fn a_link_counts_by_its_state_and_its_offset() {
 
 #[test]
 fn links_that_are_not_described_or_are_behind_a_proxy_need_a_trial() {
-    assert_eq!(Listing::parse("connected_slaves:2\r\n", true), Listing::Undescribed);
+    assert_eq!(Listing::parse("connected_slaves:2\r\n", true), Listing::Unproven { online: 2 });
     assert_eq!(Listing::parse(&info(&[REDIS_CLI]), true), Listing::Unclear);
-    assert_eq!(Listing::parse(&info(&[ONLINE]), false), Listing::Unclear);
+    assert_eq!(Listing::parse(&info(&[ONLINE, REDIS_CLI]), false), Listing::Unproven { online: 1 });
+    assert_eq!(Listing::parse(&info(&[SYNCHRONIZING]), false), Listing::Unclear);
     assert_eq!(Listing::parse(&info(&[]), false), Listing::Shown { online: 0, proven: 0 });
     assert_eq!(Listing::parse("# Replication\r\n", true), Listing::Hidden);
 }
