@@ -28,6 +28,7 @@ enum ServerFault {
     ReplicaDies,
     ReplicaFreezes,
     ReplicaLags,
+    WaitFails,
     Failover(Failover),
     Reshard,
     ClusterDown,
@@ -100,6 +101,10 @@ impl Injector<'_> {
             // Closing is no fault. It continues in the background, so that it meets the faults that follow.
             if self.rng.u8(..4) == 0 {
                 fleet.close_and_replace().await;
+            }
+            // The same applies to an operator's pause.
+            if self.rng.u8(..6) == 0 {
+                fleet.pause_job();
             }
             let world = self.world;
             let index = self.rng.usize(..fleet.members.len());
@@ -232,7 +237,7 @@ impl Injector<'_> {
             (is_general, &[Freeze, Partition, Restart, SlowRestart, FlushScripts, CostlyHandshakes, Full]),
             // A lost counter restarts from the clock, so together the two faults make tokens fall.
             (layout == Layout::Standalone && !loses_data, &[StepClockBack]),
-            (has_replicas, &[ReplicaDies, ReplicaFreezes, ReplicaLags, Failover(Planned)]),
+            (has_replicas, &[ReplicaDies, ReplicaFreezes, ReplicaLags, WaitFails, Failover(Planned)]),
             (layout == Layout::Sentinel && is_general, &[Failover(ByHand)]),
             (may_lose_writes, &[Failover(Crash), Failover(CrashWithLag)]),
             (may_lose_writes && may_isolate, &[Failover(Isolation)]),
@@ -332,6 +337,7 @@ impl Injector<'_> {
                 ReplicaDies | ReplicaFreezes | ReplicaLags => {
                     self.against_replica(deployment, shard, fault).await;
                 }
+                WaitFails => self.fail_wait(deployment.primaries()[shard], duration).await,
                 Failover(how) => deployment.fail_over(shard, how).await,
                 Reshard => deployment.reshard(name, millis.unsigned_abs() / 4).await,
                 ClusterDown => {
@@ -342,6 +348,18 @@ impl Injector<'_> {
                 }
             }
         }
+    }
+
+    /// Answers `WAIT` with an error that is no refusal of the command, after the writes before it have run.
+    async fn fail_wait(&mut self, primary: usize, duration: Duration) {
+        let errors =
+            ["ERR upstream failure", "BUSY Redis is busy running a script", "LOADING Redis is loading"];
+        let failure = ("WAIT", self.rng.choice(errors).unwrap());
+        during(duration, |is_failing| {
+            let failure = is_failing.then_some(failure);
+            _ = self.world.network().with_server(primary, |server| server.set_failure(failure));
+        })
+        .await;
     }
 
     /// The durations do not depend on the lease, because the limits at which a client stops waiting do not.

@@ -11,11 +11,11 @@ use tokio::time::{sleep, timeout};
 use super::plan::{Link, Plan, Waiting};
 use super::protection::Protection;
 use super::steps::{Origin, WorkStarts};
-use super::workload::{Shared, Worker};
-use crate::simulation::history::History;
+use super::workload::{JOBS, Shared, Worker};
+use crate::simulation::history::{History, tolerate};
 use crate::simulation::ms;
 use crate::simulation::world::{Deployment, Layout, Process, World};
-use crate::{Ack, AnyClient, Client, ClientBuilder, QuorumClient};
+use crate::{Ack, AnyClient, Client, ClientBuilder, ErrorKind, QuorumClient};
 
 const PROCESSES: usize = 3;
 const WORKERS_PER_PROCESS: usize = 3;
@@ -191,6 +191,29 @@ impl Fleet {
             history.note(Event::Died { process: process.name.clone() });
         }));
         self.add().await;
+    }
+
+    /// Lets a member pause the scheduled job for up to two occurrences. Half of the pauses are ended early.
+    pub(super) fn pause_job(&self) {
+        let mut rng = self.world.rng();
+        let Member { process, single, .. } = &self.members[rng.usize(..self.members.len())];
+        let Some(client) = single else { return };
+        let job = client.lock(JOBS[1]).unwrap();
+        let duration = ms(rng.u64(1_000..10_000));
+        self.shared
+            .history
+            .note(Event::Note { text: format!("{} pauses the job for {duration:?}", process.name) });
+        process.spawn(async move {
+            let paused = job.pause_job("maintenance", Some(duration)).await;
+            // The job may have no record yet, or the server may have lost it.
+            if paused.as_ref().is_err_and(|error| error.kind() == ErrorKind::Invalid) {
+                return;
+            }
+            if tolerate(paused).is_some() && rng.bool() {
+                sleep(duration.mul_f64(rng.f64())).await;
+                tolerate(job.resume_job().await);
+            }
+        });
     }
 
     /// Waits until the processes that close their clients have exited.
