@@ -10,7 +10,7 @@ use super::scene::Scene;
 use crate::Outcome;
 use crate::base::test_size;
 use crate::simulation::ms;
-use crate::simulation::world::{Failover, Layout};
+use crate::simulation::world::{Failover, Layout, RequestFault};
 
 const LEASE: Duration = Duration::from_secs(30);
 
@@ -73,17 +73,17 @@ fn a_call_behind_a_clusterdown_reply_leaves_no_lock() {
         scene.world.network().latency = 10..=10;
         // The calls are cancelled before they are retried.
         let builder = scene.deployment.builder().retry(ms(2_000), ms(2_000), Duration::ZERO);
-        // With `WAIT`, the second call would not be sent before the first has its reply.
-        let peer = scene.peer("a", builder.acknowledge(crate::Ack::none())).await;
+        let peer = scene.peer("a", builder).await;
         let [refused, served] = ["{a}1", "{a}2"].map(|name| peer.handle(name, Kind::Lock, LEASE));
         served.acquire().await.unwrap().release().await.unwrap();
         sleep(ms(1_000)).await;
 
         let primary = scene.deployment.primaries()[scene.deployment.shard_of("a")];
-        let second = async {
-            sleep(ms(4)).await;
-            served.acquire().await
-        };
+        // The calls share a batch, and the outage ends between them.
+        let mut faults = [None, Some(RequestFault::Delayed(ms(4)))].into_iter();
+        scene.world.network().on_request(peer.process.host, move |name| {
+            if name.starts_with(b"EVAL") { faults.next().flatten() } else { None }
+        });
         let outage = async {
             scene.deployment.change_view(primary, |view| view.is_down = true);
             sleep(ms(12)).await;
@@ -91,7 +91,7 @@ fn a_call_behind_a_clusterdown_reply_leaves_no_lock() {
             sleep(ms(4)).await;
             assert_eq!(scene.deployment.leftovers(&["{a}1", "{a}2"]), ["{a}2"]);
         };
-        let calls = timeout(ms(50), async { tokio::join!(biased; refused.acquire(), second) });
+        let calls = timeout(ms(50), async { tokio::join!(biased; refused.acquire(), served.acquire()) });
         assert!(tokio::join!(biased; outage, calls).1.is_err(), "the calls returned");
         sleep(LEASE / 3).await;
         scene.assert_clean(&["{a}1", "{a}2"]);
