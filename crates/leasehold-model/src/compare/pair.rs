@@ -131,8 +131,8 @@ impl<'a> Pair<'a> {
         Some(Output::Frame(match (&words[..], reply) {
             (["CLIENT", "ID"], Reply::Int(real)) if real.to_string() == id => Reply::Int(client),
             (["INFO"], Reply::Bulk(_)) => bulk(self.model.info("DEFAULT")),
-            (["INFO", sections @ ..], Reply::Bulk(_)) => {
-                bulk(sections.iter().map(|section| self.model.info(section)).collect::<String>())
+            (["INFO", _], Reply::Bulk(_)) => {
+                bulk(command[1..].iter().map(|section| self.model.info(&upper(section))).collect::<String>())
             }
             (["CLUSTER", "SLOTS"], reply @ Reply::Array(_)) => frames::without_node_ids(&reply),
             (["SENTINEL", "MASTER"], reply @ Reply::Array(_)) => frames::modeled_fields(&reply),
