@@ -16,10 +16,19 @@ const TEMPORARY_REFUSALS: [&str; 8] =
     ["BUSY", "LOADING", "MASTERDOWN", "MISCONF", "NOMASTERLINK", "NOREPLICAS", "READONLY", "TRYAGAIN"];
 
 /// Returns the error of a call without a reply of its own. The kinds `IO`, `Timeout` and `Cluster` are temporary.
+///
+/// If the command may have run, omits each clause of `message` that advises to try again. Such advice is meant for requests
+/// that are safe to repeat, and would apply an `INCR` twice.
 #[must_use]
 pub fn with_outcome(kind: ErrorKind, message: impl Display, may_have_run: bool) -> Error {
-    let outcome = if may_have_run { MAY_HAVE_RUN } else { NOT_RUN };
-    Error::new(kind, format!("{message}; {outcome}"))
+    if !may_have_run {
+        return Error::new(kind, format!("{message}; {NOT_RUN}"));
+    }
+    let message = message.to_string();
+    let mut clauses = message.split("; ");
+    let cause = clauses.next();
+    let advice = clauses.filter(|clause| !clause.contains("try again"));
+    Error::new(kind, cause.into_iter().chain(advice).chain([MAY_HAVE_RUN]).collect::<Vec<_>>().join("; "))
 }
 
 /// Returns whether the command may have run, or `None` for an error that does not come from [`with_outcome`].
@@ -66,6 +75,14 @@ pub fn unwrap_script_error(reply: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_error_of_a_command_that_has_not_run_advises_to_try_again() {
+        let message = "no connection; if that server has failed, try again later; check its address";
+        let details = |may_have_run| with_outcome(ErrorKind::IO, message, may_have_run).details().to_owned();
+        assert_eq!(details(false), format!("{message}; {NOT_RUN}"));
+        assert_eq!(details(true), format!("no connection; check its address; {MAY_HAVE_RUN}"));
+    }
 
     #[test]
     fn an_error_tells_whether_it_is_temporary_and_whether_the_command_may_have_run() {

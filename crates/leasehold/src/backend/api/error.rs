@@ -148,8 +148,7 @@ impl BackendError {
     /// Marks the error as coming from a step that follows a write. A router must not take it for a redirection of that write.
     pub(crate) fn after_write(self) -> Self {
         if self.redirect.is_some() {
-            let message =
-                "the key's hash slot was moving when the replicas were to acknowledge the write; try again";
+            let message = "the key's hash slot was moving when the replicas were to acknowledge the write";
             return Self::maybe_applied(BackendErrorKind::Unavailable, message);
         }
         Self { may_have_run: true, ..self }
