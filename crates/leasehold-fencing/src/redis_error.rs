@@ -31,6 +31,14 @@ pub fn with_outcome(kind: ErrorKind, message: impl Display, may_have_run: bool) 
     Error::new(kind, cause.into_iter().chain(advice).chain([MAY_HAVE_RUN]).collect::<Vec<_>>().join("; "))
 }
 
+/// Converts the error of a command that follows a write of the same call.
+#[cfg(feature = "issue")]
+pub(crate) fn after_write(error: &Error) -> Error {
+    let details = error.details();
+    let message = outcome(error).and(details.rsplit_once("; ")).map_or(details, |(message, _)| message);
+    with_outcome(error.kind().clone(), message, true)
+}
+
 /// Returns whether the command may have run, or `None` for an error that does not come from [`with_outcome`].
 fn outcome(error: &Error) -> Option<bool> {
     match error.details().rsplit("; ").next()? {

@@ -29,4 +29,9 @@ pub trait Transport: Send + Sync {
         timeout: Option<Duration>,
         has_effect: fn(&Value) -> bool,
     ) -> BoxFuture<'a, Result<Value, Error>>;
+
+    /// Returns `true` if the replicas that acknowledge a write may be those of another primary, which lacks it.
+    fn may_switch_primary(&self) -> bool {
+        false
+    }
 }

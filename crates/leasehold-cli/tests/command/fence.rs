@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold_testkit::{Replicated, Server};
+use leasehold_testkit::{Fault, Proxy, Replicated, Server};
 
 use crate::support::{client, execute, leasehold};
 
@@ -51,6 +51,23 @@ async fn raise_fails_every_time_while_a_required_replica_is_frozen() {
     group.replicas()[0].resume().await;
     group.wait_until_settled().await;
     let output = execute(&mut leasehold(group.primary(), &arguments)).await;
+    assert_eq!((output.code, output.out.trim()), (Some(0), "500"), "{output:?}");
+}
+
+#[tokio::test]
+async fn raise_fails_if_the_replicas_acknowledge_a_primary_without_the_counter() {
+    let Some(group) = Replicated::start(1).await else { return };
+    let proxy = Proxy::to(group.primary());
+    // A proxy that moves the connection to another primary just before the wait has the same effect.
+    let lose_counter = Fault::PrecededBy(vec!["DEL".to_owned(), counter(group.primary())]);
+    proxy.on_request(move |request| (request.args[0] == b"WAIT").then(|| lose_counter.clone()));
+    let url = format!("{}?topology=proxy", proxy.url());
+    let arguments = ["fence", "raise", "orders", "--at-least", "500", "--replicas", "1"];
+    let raise = async || execute(leasehold(group.primary(), &arguments).env("REDIS_URL", &url)).await;
+    let output = raise().await;
+    assert!(output.code == Some(69) && output.err.contains("is lower again"), "{output:?}");
+    proxy.on_request(|_| None);
+    let output = raise().await;
     assert_eq!((output.code, output.out.trim()), (Some(0), "500"), "{output:?}");
 }
 

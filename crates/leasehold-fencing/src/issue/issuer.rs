@@ -7,10 +7,12 @@ use std::time::Duration;
 use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
+use tokio::time::Instant;
 
 use super::error::IssueError;
 use super::fred_transport::FredTransport;
 use super::key::counter_key;
+use crate::redis_error::{after_write, with_outcome};
 use crate::repair::Reissue;
 use crate::script::{MAX_EXPIRY, Script};
 use crate::token::Token;
@@ -224,7 +226,12 @@ impl Issuer {
         let ttl = self.ttl_argument();
         let least = at_least.to_string();
         let arguments = [ttl.as_bytes(), least.as_bytes()];
+        let started = Instant::now();
         match self.run(&RAISE, &key, &arguments).await {
+            Ok(reply) if self.transport.may_switch_primary() => {
+                self.ensure_still_raised(resource, at_least, started).await?;
+                parse_sequence(&reply)
+            }
             Ok(reply) => parse_sequence(&reply),
             Err(error) if error.details().trim_start_matches('-').starts_with("ABSURD") => {
                 Err(IssueError::AbsurdMark(at_least))
@@ -265,6 +272,26 @@ impl Issuer {
         // Like INCR, reject a sign and leading zeros.
         let is_valid = |count: &u64| *count < Token::MAX_SEQUENCE && count.to_string() == text;
         text.parse().ok().filter(is_valid).map(Some).ok_or_else(invalid)
+    }
+
+    /// Reads the counter again, within what remains of the timeout of a call that has begun at `started`.
+    async fn ensure_still_raised(
+        &self,
+        resource: &str,
+        at_least: u64,
+        started: Instant,
+    ) -> Result<(), IssueError> {
+        let timeout = self.timeout.map(|timeout| timeout.saturating_sub(started.elapsed()));
+        let reader = Self { timeout, ..self.clone() };
+        match reader.current(resource).await {
+            Ok(counter) if counter.unwrap_or(0) >= at_least => Ok(()),
+            Ok(_) => {
+                let message = format!("the counter of {resource} is lower again, probably after a failover");
+                Err(IssueError::Server(with_outcome(ErrorKind::IO, message, true)))
+            }
+            Err(IssueError::Server(error)) => Err(IssueError::Server(after_write(&error))),
+            Err(error) => Err(error),
+        }
     }
 
     async fn run(&self, script: &Script, key: &str, arguments: &[&[u8]]) -> Result<Value, Error> {

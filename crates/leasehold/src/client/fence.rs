@@ -78,6 +78,10 @@ impl Transport for FenceTransport {
             }
         })
     }
+
+    fn may_switch_primary(&self) -> bool {
+        self.router.as_ref().is_some_and(|router| router.acknowledges_through_proxy())
+    }
 }
 
 /// Adds the remedy to the error replies that a cluster causes.

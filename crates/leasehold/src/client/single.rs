@@ -336,7 +336,8 @@ impl Client {
     /// [`redisson`](ClientBuilder::redisson). The client's [prefix](ClientBuilder::prefix) is not added to a resource.
     ///
     /// Its calls use the database, the connections and the timeouts of [`redis_fence`](Self::redis_fence), and fail in the
-    /// same cases. `issue` and `raise` succeed only once the replicas have the counter.
+    /// same cases. `issue` and `raise` succeed only once the replicas have the counter. With `?topology=proxy`, `raise` then
+    /// reads the counter again, and fails if the proxy has switched to a primary on which it is lower.
     ///
     /// ```no_run
     /// # async fn doc(client: leasehold::Client, random_bytes: [u8; 16]) -> Result<(), Box<dyn std::error::Error>> {

@@ -14,6 +14,7 @@ use crate::backend::redis::codec::error::{Failure, code};
 use crate::backend::redis::node::backend::RedisNode;
 use crate::backend::redis::node::fence::{FencedCall, FencedReply};
 use crate::base::Moment;
+use crate::types::{AckPolicy, Topology};
 
 /// How long a call without a timeout of its own waits for a primary. That outlasts a failover with default settings.
 const MAX_WAIT: Duration = Duration::from_secs(60);
@@ -82,6 +83,12 @@ impl Router {
             self.routes.closed.run_until_cancelled(delay).await;
             failures = failures.saturating_add(1);
         }
+    }
+
+    /// Returns `true` if the client waits for replicas behind a declared proxy, which can move an open connection.
+    pub(crate) fn acknowledges_through_proxy(&self) -> bool {
+        let config = &self.routes.connector.config;
+        config.topology == Topology::Proxy && config.ack != AckPolicy::Off
     }
 
     async fn attempt(&self, call: FencedCall<'_>) -> Result<FencedReply> {
