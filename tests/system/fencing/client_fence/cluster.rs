@@ -1,11 +1,13 @@
 //! Tests `RedisFence` and `Issuer` on a real cluster.
 
+use std::time::Duration;
+
 use fred::interfaces::ClientLike;
 use fred::types::Builder;
 use fred::types::config::{Config, ReconnectPolicy};
-use leasehold::Client;
-use leasehold_fencing::{FenceError, Issuer};
-use leasehold_testkit::Cluster;
+use leasehold::{Ack, Client};
+use leasehold_fencing::{FenceError, FencedCommand, Issuer};
+use leasehold_testkit::{Cluster, eventually};
 
 use super::{claim, fence_of, increment};
 use crate::support::TIMEOUT;
@@ -85,4 +87,42 @@ async fn the_first_call_after_a_slot_move_runs_once() {
     for (sequence, issuer) in (1..).zip(issuers) {
         assert_eq!(issuer.issue("b", [1; 16]).await.unwrap().sequence(), sequence);
     }
+}
+
+#[tokio::test]
+async fn a_slot_move_fails_no_write_that_has_been_applied() {
+    let Some(cluster) = Cluster::start(3, 1).await else { return };
+    let source = cluster.primary_of("a").await;
+    let target = cluster.primaries().await.into_iter().find(|node| *node != source).unwrap();
+    let replica = cluster.replicas_of(source).await[0];
+    let url = source.admin_url().replacen("redis", "redis-cluster", 1);
+    let ack = Ack::replicas(1).timeout(Duration::from_secs(5));
+    let builder = Client::builder(&url).lease(Duration::from_secs(120)).acknowledge(ack);
+    let client = builder.connect().await.unwrap();
+    let claim = claim(&client.redis_fence("job").unwrap().timeout(TIMEOUT), "{a}").await;
+    let write = async || claim.call(increment("{a}")).await.unwrap().as_u64();
+    claim.call(FencedCommand::new("SET").key("{a}:count").arg("0")).await.unwrap();
+    // Valkey begins a migration only once the replica knows of it.
+    let migration = cluster.begin_migration("a", target).await;
+
+    // The `WAIT` of the first write holds back the touch of the second until the keys have moved.
+    replica.pause().await;
+    let second = async {
+        eventually("the first write waits", TIMEOUT, async || {
+            source.admin().await.call(&["INFO", "clients"]).await.text().contains("blocked_clients:1")
+        })
+        .await;
+        write().await
+    };
+    let move_keys = async {
+        eventually("the second write has run", TIMEOUT, async || {
+            source.admin().await.call(&["GET", "{a}:count"]).await.text() == "2"
+        })
+        .await;
+        migration.move_keys(&migration.remaining_keys().await).await;
+        replica.resume().await;
+    };
+    let (first, second, ()) = tokio::join!(write(), second, move_keys);
+    migration.finish().await;
+    assert_eq!([first, second, write().await], [1, 2, 3].map(Some));
 }

@@ -312,7 +312,7 @@ impl Backend for RedisNode {
         }
         if let Some(origin) = origin.filter(|origin| reply.starts_min_hold() && !origin.is_exempt(state)) {
             // A replica without this release would free the lock when the lease ends, which can be sooner.
-            let acknowledged = Box::pin(origin.acknowledge(state, &session, touch())).await;
+            let acknowledged = Box::pin(origin.acknowledge(state, &session, touch(), None)).await;
             acknowledged.map_err(|error| {
                 BackendError::maybe_applied(BackendErrorKind::Unacknowledged, error.message)
             })?;

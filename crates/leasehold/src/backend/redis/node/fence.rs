@@ -18,6 +18,7 @@ use tokio::sync::{Notify, Semaphore};
 use tokio::time::timeout;
 
 use super::acknowledge::earlier::Origin;
+use super::acknowledge::in_place::InPlaceWaits;
 use super::acknowledge::job::Touch;
 use super::fence_calls::FenceCalls;
 use super::fence_link::FenceLink;
@@ -72,6 +73,7 @@ pub(crate) struct FenceConnection {
     state: Arc<NodeState>,
     link: FenceLink,
     calls: FenceCalls,
+    in_place_waits: InPlaceWaits,
     credits: Semaphore,
     needs_ping: Notify,
     policy_wait_ends: Moment,
@@ -84,6 +86,7 @@ impl FenceConnection {
             policy_wait_ends: state.clock.now() + POLICY_WAIT,
             state,
             calls: FenceCalls::default(),
+            in_place_waits: InPlaceWaits::default(),
             credits: Semaphore::new(CREDITS),
             needs_ping: Notify::new(),
         }
@@ -92,7 +95,8 @@ impl FenceConnection {
     /// Keeps the connection open until the node is closed, or the current runtime shuts down.
     pub(super) async fn run(self: Arc<Self>) {
         let supervise = supervise::run_for_fence(&self.state, &self.link.links, &self.calls);
-        join(supervise, self.state.closed.run_until_cancelled(self.return_credits())).await;
+        let serve = join(self.return_credits(), self.in_place_waits.run(&self.state, &self.link.links));
+        join(supervise, self.state.closed.run_until_cancelled(serve)).await;
     }
 
     /// Sends a command once, and waits until the replicas have its effect.
@@ -112,12 +116,12 @@ impl FenceConnection {
         if origin.is_exempt(state) {
             return Ok(reply);
         }
-        // `WAIT` on the fence's own connection would block the other fenced calls.
+        // `WAIT` on the fence's own connection blocks the other fenced calls, so it is only the fallback.
         let acknowledged = Box::pin(async {
             if origin != of_locks {
                 origin.move_links(state).await;
             }
-            origin.acknowledge(state, &session, touch()).await
+            origin.acknowledge(state, &session, touch(), Some(&self.in_place_waits)).await
         });
         let limit = call.deadline.map_or(Duration::MAX, |deadline| deadline.since(state.clock.now()));
         timeout(limit, acknowledged).await.map_err(|_| {

@@ -128,12 +128,20 @@ async fn send_batch(
             }
         };
 
+    let is_touch_redirected =
+        acknowledged.is_ok() && touched.as_ref().is_err_and(|error| error.redirect.is_some());
+    let touched = touched.map_err(BackendError::after_write);
     let mut replies = replies.into_iter();
     for (job, count) in jobs.drain(..).zip(counts) {
         let replies = replies.by_ref().take(count).collect();
         let acknowledged =
             acknowledged.clone().and_then(|()| job.touch().map_or(Ok(()), |_| touched.clone()));
-        job.answer(Ok(Replies { values: replies, run_id: connection.run_id, acknowledged }));
+        job.answer(Ok(Replies {
+            values: replies,
+            run_id: connection.run_id,
+            acknowledged,
+            is_touch_redirected,
+        }));
     }
     Ok(())
 }
@@ -166,7 +174,7 @@ async fn send_with_wait(
     }
     let wait_reply = last.pop().ok_or_else(|| BackendError::unexpected_reply("WAIT"))?;
     let touched = last.into_iter().reduce(Result::or).map_or(Ok(()), |reply| reply.map(drop));
-    Ok(Waited { replies, touched: touched.map_err(|error| state.failed(&error).after_write()), wait_reply })
+    Ok(Waited { replies, touched: touched.map_err(|error| state.failed(&error)), wait_reply })
 }
 
 /// Fails if the server does not offer the command that `ack` needs.
@@ -183,7 +191,7 @@ pub(crate) async fn verify_support(state: &NodeState, ack: Ack) -> Result<()> {
 }
 
 /// Fails unless `reply` meets the user's fixed requirement.
-fn check(state: &NodeState, ack: Ack, reply: &Result<Value, Error>) -> Result<()> {
+pub(super) fn check(state: &NodeState, ack: Ack, reply: &Result<Value, Error>) -> Result<()> {
     let Acknowledged { replicas, lacks_fsync } = read_wait(state, ack, reply)?;
     let server = state.address();
     let required = ack.replicas;

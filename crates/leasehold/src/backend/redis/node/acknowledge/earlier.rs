@@ -2,10 +2,12 @@
 //!
 //! Replication is ordered, so an acknowledged later write on the same server process proves the earlier one too.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::timeout;
 
+use super::in_place::InPlaceWaits;
 use super::job::{Touch, Writes};
 use super::{Lookup, batches, calls, is_required, until_counted};
 use crate::backend::api::{BackendError, BackendErrorKind, Ownership, Renew, Result};
@@ -75,9 +77,16 @@ impl Origin {
         let _ = timeout(state.command_timeout(), followed).await;
     }
 
-    /// Waits for any other write, which `session` has carried.
-    pub(crate) async fn acknowledge(self, state: &NodeState, session: &Session, touch: Touch) -> Result<()> {
-        let limit = state.config.command_timeout;
+    /// Waits for any other write, which `session` has carried. If its key has moved since, only a `fallback` can do that.
+    pub(crate) async fn acknowledge(
+        self,
+        state: &NodeState,
+        session: &Arc<Session>,
+        touch: Touch,
+        fallback: Option<&InPlaceWaits>,
+    ) -> Result<()> {
+        // The acknowledgement connection may have to open first. A timeout would leave the outcome of the write unknown.
+        let limit = state.config.command_timeout + *state.handshake_time.lock();
         let replaced = || {
             let message =
                 format!("{} was replaced before its replicas acknowledged the write", state.address());
@@ -89,6 +98,9 @@ impl Origin {
         let sent = batches::submit(state, Vec::new(), Writes::Maybe(touch), limit)
             .await
             .map_err(BackendError::after_write)?;
+        if let Some(fallback) = fallback.filter(|_| sent.is_touch_redirected) {
+            return fallback.wait(state, session).await.map_err(BackendError::after_write);
+        }
         sent.acknowledged.map_err(BackendError::after_write)?;
         // Without a run ID, only an open connection suggests that the server is still the same.
         let is_same_process =

@@ -92,4 +92,6 @@ pub(crate) struct Replies {
     pub(super) run_id: Option<RunId>,
     /// Whether enough replicas have the writes.
     pub(super) acknowledged: Result<()>,
+    /// The acknowledgement has failed only because the server has redirected the touch.
+    pub(super) is_touch_redirected: bool,
 }

@@ -1,7 +1,7 @@
 //! Waits until the replicas have *acknowledged* a write, and decides how many a default client waits for.
 //!
 //! The [`calls`] that need this are sent in [`batches`], on a [`connection`] of their own. A few writes use another
-//! connection, and are acknowledged [afterwards](earlier).
+//! connection, and are acknowledged [afterwards](earlier), or [in place](in_place) if their key has moved.
 //!
 //! Each server process has a [`count`]. The [`counter`] takes the first one when a call needs it, and raises it when
 //! another replica acknowledges promptly. Only a [`wait`] that has gone on for too long lowers it.
@@ -15,6 +15,7 @@ mod connection;
 pub(super) mod count;
 pub(super) mod counter;
 pub(super) mod earlier;
+pub(super) mod in_place;
 pub(super) mod job;
 pub(super) mod latest_call;
 pub(super) mod listing;

@@ -42,6 +42,19 @@ pub(super) struct History {
     costly_waits: u32,
 }
 
+/// A connection whose writes the replicas are to acknowledge.
+pub(super) trait SendWait {
+    /// Sends one `WAIT`, and returns the server's reply.
+    async fn send_wait(&mut self, state: &NodeState, ack: Ack) -> Result<Result<Value, Error>>;
+}
+
+impl SendWait for AckConnection {
+    async fn send_wait(&mut self, state: &NodeState, ack: Ack) -> Result<Result<Value, Error>> {
+        let replies = self.send(state, vec![wait_command(ack)], ack.limit()).await?;
+        replies.into_iter().next().ok_or_else(|| BackendError::unexpected_reply("WAIT"))
+    }
+}
+
 /// The wait of one batch.
 pub(super) struct Wait<'a> {
     state: &'a NodeState,
@@ -65,7 +78,7 @@ impl<'a> Wait<'a> {
     /// Continues from the `reply` to the first step. Succeeds if the replicas that count afterwards have the batch.
     pub(super) async fn finish(
         self,
-        connection: &mut AckConnection,
+        connection: &mut impl SendWait,
         mut reply: Result<Value, Error>,
         history: &mut History,
     ) -> Result<()> {
@@ -96,11 +109,7 @@ impl<'a> Wait<'a> {
                 return Ok(());
             }
             ack = ack.timeout(step);
-            let replies = connection
-                .send(state, vec![wait_command(ack)], step)
-                .await
-                .map_err(BackendError::after_write)?;
-            reply = replies.into_iter().next().ok_or_else(|| BackendError::unexpected_reply("WAIT"))?;
+            reply = connection.send_wait(state, ack).await.map_err(BackendError::after_write)?;
         }
     }
 

@@ -1,6 +1,7 @@
 //! The connections of `Client::redis_fence`.
 
 mod failovers;
+mod migrations;
 mod old_marks;
 mod timeouts;
 

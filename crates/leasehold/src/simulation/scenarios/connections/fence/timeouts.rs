@@ -37,6 +37,16 @@ fn the_first_write_to_a_distant_server_succeeds() {
 }
 
 #[test]
+fn a_write_outlasts_a_slow_opening_of_the_acknowledgement_connection() {
+    Fixture::run(Sentinel, async |f| {
+        let client = f.connect(f.builder().acknowledge(Ack::replicas(1))).await;
+        f.world.network().latency = 125..=125;
+        f.world.network().delay_handshakes(f.process.host, SECOND * 3);
+        first_write(&client.redis_fence("a").unwrap()).await.unwrap();
+    });
+}
+
+#[test]
 fn a_reply_gets_a_second_and_two_round_trips_whatever_the_command_timeout_is() {
     for command_timeout in [ms(500), LEASE] {
         Fixture::run(Standalone, async |f| {
