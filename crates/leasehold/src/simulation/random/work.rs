@@ -114,7 +114,7 @@ impl Caller {
         match done.output {
             Ending::Finished => assert!(!done.is_stopped(), "finished work counts as stopped"),
             Ending::SawClosing | Ending::SawOperator => {
-                assert!(done.is_stopped(), "stopped work has succeeded")
+                assert!(done.is_stopped(), "stopped work has succeeded");
             }
             Ending::Interrupted => {}
         }

@@ -184,7 +184,8 @@ impl Worker {
         };
         // The loop returns when its work does, which can also be after a loss.
         while !self.process.is_closing()
-            && let Some(result) = self.shared.stop.run_until_cancelled(election.run("new", work)).await
+            && let Some(result) =
+                self.shared.stop.run_until_cancelled(Box::pin(election.run("new", work))).await
         {
             // A loop that has never reached the server reports its first error.
             tolerate(result);
@@ -511,7 +512,7 @@ impl Worker {
         let (lock, limit) =
             if is_impatient { (lock.no_wait(), Duration::ZERO) } else { (lock, Duration::MAX) };
         let check = self.busy_check(JOBS[0], Share::LOCK, limit);
-        let once = tolerate(check.run(lock.once(&slot, work)).await)?;
+        let once = tolerate(check.run(Box::pin(lock.once(&slot, work))).await)?;
         shared.slots.note_result(&name, &once);
         Some(())
     }
