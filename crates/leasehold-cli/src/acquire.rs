@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Busy, Client, Guard, HoldOptions, Kind};
 use tokio::time::{Instant, sleep, timeout_at};
-use tracing::{debug, info, warn};
+use tracing::{info, warn};
 
 use crate::args::{LockOptions, UNLIMITED};
 use crate::exit::Failure;
@@ -23,31 +23,28 @@ const OTHER_KIND_RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Connects, and returns the client and the remainder of `wait`. [`UNLIMITED`] means no limit.
 ///
 /// An unreachable server is retried only if `--wait` was given: otherwise a wrong address would look like a busy
-/// lock. The attempt that succeeds does not count against the wait, or a distant server would leave none.
+/// lock. A first attempt that succeeds does not count against the wait, or a distant server would leave none.
 pub(crate) async fn connect(
     settings: &Settings,
     wait: Option<Duration>,
 ) -> Result<(Client, Duration), Failure> {
     let started = Instant::now();
-    let mut reported = false;
-    loop {
-        let remaining = wait
-            .filter(|wait| *wait != UNLIMITED)
-            .map_or(UNLIMITED, |wait| wait.saturating_sub(started.elapsed()));
-        let error = match settings.builder().connect().await {
-            Ok(client) => return Ok((client, remaining)),
-            Err(error) => error,
-        };
-        if !error.is_temporary() || wait.is_none_or(|wait| started.elapsed() + CONNECT_RETRY_DELAY >= wait) {
-            return Err(connect::failure(error));
-        }
-        if std::mem::replace(&mut reported, true) {
-            debug!("waiting for the server: {error}");
-        } else {
-            info!("waiting for the server: {error}");
-        }
-        sleep(CONNECT_RETRY_DELAY).await;
+    let error = match settings.builder().connect().await {
+        Ok(client) => return Ok((client, wait.unwrap_or(UNLIMITED))),
+        Err(error) => error,
+    };
+    let remaining = || match wait {
+        None => Duration::ZERO,
+        Some(UNLIMITED) => UNLIMITED,
+        Some(wait) => wait.saturating_sub(started.elapsed()),
+    };
+    if !error.is_temporary() || remaining() <= CONNECT_RETRY_DELAY {
+        return Err(connect::failure(error));
     }
+    info!("waiting for the server: {error}");
+    // One client makes all further attempts, so that it pauses if one of them has found the server loading its data.
+    let client = settings.builder().wait_for_server(remaining()).connect().await.map_err(connect::failure)?;
+    Ok((client, remaining()))
 }
 
 /// What to acquire. On the server, a name is an exclusive lock or a read-write lock, but never both at once.

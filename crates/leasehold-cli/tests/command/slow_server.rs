@@ -1,8 +1,9 @@
 //! A server that starts late or is far away.
 
-use std::time::Duration;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 
-use leasehold_testkit::{Direction, Relay, Server};
+use leasehold_testkit::{Direction, Fault, Proxy, Relay, Server};
 
 use crate::support::{execute, leasehold, leasehold_at, read_until, wait_for_exit};
 
@@ -21,6 +22,28 @@ async fn wait_covers_a_server_that_starts_later() {
         server.restart().await;
         assert_eq!(wait_for_exit(command).await.code, Some(0), "{arguments:?}");
     }
+}
+
+#[tokio::test]
+async fn a_run_that_a_loading_server_has_turned_away_pauses_afterwards() {
+    const LOADING: &str = "-LOADING Redis is loading the dataset in memory\r\n";
+    let server = Server::dedicated().await;
+    let proxy = Proxy::to(&server);
+    let loaded_at = Arc::new(OnceLock::new());
+    let loaded = Arc::clone(&loaded_at);
+    // Each attempt to connect sends one request on each of its connections.
+    let mut refusals = 0..8;
+    proxy.on_request(move |_| {
+        let fault = refusals.next().map(|_| Fault::Answered(LOADING.to_owned()));
+        if fault.is_none() {
+            loaded.get_or_init(Instant::now);
+        }
+        fault
+    });
+    let arguments = ["run", "a", "--wait=1m", "--", "true"];
+    let output = execute(&mut leasehold_at(&proxy.url(), server.prefix(), &arguments)).await;
+    assert_eq!(output.code, Some(0), "{output:?}");
+    assert!(loaded_at.get().unwrap().elapsed() >= Duration::from_secs(3), "{output:?}");
 }
 
 /// Connecting takes 2.4 s here, which is longer than the wait.
