@@ -38,10 +38,12 @@ pub(crate) enum WorkKind {
     /// `run` or `once`.
     Async,
     /// Their blocking forms.
+    #[cfg_attr(not(feature = "blocking"), expect(dead_code, reason = "only that API has such calls"))]
     Blocking,
     /// One term of `Election::run`.
     Leader,
     /// One run of `Scheduler::run`.
+    #[cfg_attr(not(feature = "schedule"), expect(dead_code, reason = "only that feature has schedulers"))]
     Scheduled,
     /// The task of `run_spawned`.
     Spawned,
