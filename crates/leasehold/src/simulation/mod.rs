@@ -122,5 +122,5 @@ fn default_clients_preserve_mutual_exclusion_through_failovers_and_replica_fault
 /// This seed uses Sentinel and the default lease, whose grants last long enough to outlive the old primary.
 #[test]
 fn default_clients_with_the_default_lease_preserve_mutual_exclusion_through_a_planned_failover() {
-    random::run(61);
+    random::run(285);
 }
