@@ -2,6 +2,7 @@
 
 mod arrivals;
 mod capacity;
+mod clients;
 mod costs;
 mod crash;
 mod drivers;
@@ -56,7 +57,7 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 16] = [
+pub(crate) const BENCHMARKS: [Benchmark; 17] = [
     Benchmark::new("peers_delayed", 310, |results| Box::pin(peers::delayed(results))).installing(),
     Benchmark::new("peers_loopback", 280, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
@@ -73,6 +74,7 @@ pub(crate) const BENCHMARKS: [Benchmark; 16] = [
     Benchmark::new("replica_overload", 170, |results| Box::pin(replica_overload::measure(results))),
     Benchmark::new("held", 60, |results| Box::pin(held::measure(results))),
     Benchmark::new("waiting", 130, |results| Box::pin(waiting::measure(results))),
+    Benchmark::new("clients", 20, |results| Box::pin(clients::measure(results))),
     Benchmark::new("capacity", 65, |results| Box::pin(capacity::measure(results))),
     Benchmark::new("costs", 20, |results| Box::pin(costs::measure(results))),
 ];

@@ -122,6 +122,12 @@ const TARGETS: &[Target] = &[
     )
     .versus("Lock, redisson")
     .cause("The waiter joins and leaves a queue, so the server runs four times as many commands."),
+    Target::new("Memory of a client", ["clients", "One server", "Client memory"], AtMost(300.0)),
+    Target::new(
+        "The same on 12 shards",
+        ["clients", "Cluster of 12 shards", "Client memory"],
+        AtMost(3_500.0),
+    ),
     Target::new("Server memory of a held lock", ["held", "1,000,000", "Server memory"], AtMost(650.0)),
     Target::new("Server memory of a waiter", ["waiting", "1,000,000", "Server memory"], AtMost(450.0)),
     // Other primitives

@@ -9,7 +9,7 @@
 use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use fred::bytes::Bytes;
@@ -28,7 +28,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::network::{Host, Inbound, Name, Network};
 use super::tap::{Fault, Tap};
 use crate::backend::transport::{
-    Answer, Client, Command, Dialer, Purpose, Request, Transport, TransportTask,
+    Answer, CHANNEL_CAPACITY, Client, Command, Dialer, Request, Transport, TransportTask,
 };
 use crate::base::Executor;
 
@@ -69,13 +69,10 @@ impl SimulatedDialer {
             }
         }
         let (outbound, queue) = mpsc::unbounded_channel();
-        // Most connections receive no push message, and do not need these large buffers.
-        let messages: LazyLock<_> = LazyLock::new(|| broadcast::Sender::new(4_096));
-        let invalidations: LazyLock<_> = LazyLock::new(|| broadcast::Sender::new(4_096));
         let transport = Arc::new(SimulatedTransport {
             outbound,
-            messages,
-            invalidations,
+            messages: broadcast::Sender::new(CHANNEL_CAPACITY),
+            invalidations: broadcast::Sender::new(CHANNEL_CAPACITY),
             server,
             resolved,
             tap: self.tap.clone(),
@@ -94,12 +91,7 @@ fn address_of(server: &Server, resolved: Option<SocketAddr>) -> String {
 }
 
 impl Dialer for SimulatedDialer {
-    fn dial<'a>(
-        &'a self,
-        config: &'a Config,
-        _: Purpose,
-        limit: Duration,
-    ) -> Request<'a, (Client, TransportTask)> {
+    fn dial<'a>(&'a self, config: &'a Config, limit: Duration) -> Request<'a, (Client, TransportTask)> {
         Box::pin(within(Some(limit), self.connect(config.server.hosts().remove(0))))
     }
 
@@ -155,8 +147,8 @@ struct Outbound {
 
 struct SimulatedTransport {
     outbound: mpsc::UnboundedSender<Outbound>,
-    messages: LazyLock<broadcast::Sender<Message>>,
-    invalidations: LazyLock<broadcast::Sender<Invalidation>>,
+    messages: broadcast::Sender<Message>,
+    invalidations: broadcast::Sender<Invalidation>,
     server: Server,
     resolved: Option<SocketAddr>,
     tap: Option<Arc<Mutex<Tap>>>,

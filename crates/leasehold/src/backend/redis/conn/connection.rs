@@ -54,7 +54,7 @@ impl Connection {
         // Channels do not belong to a database.
         let database = config.database.filter(|database| *database != 0 && purpose == Purpose::Commands);
         let attempt = async {
-            let mut connection = Self::connect(dialer, config, purpose, errors, limit).await?;
+            let mut connection = Self::connect(dialer, config, errors, limit).await?;
             let handshake = connection.handshake(purpose, name, database, errors).await;
             Ok((connection, handshake.map_err(|error| errors.connect(&error))?))
         };
@@ -77,11 +77,10 @@ impl Connection {
     pub(super) async fn connect(
         dialer: &dyn Dialer,
         config: &Config,
-        purpose: Purpose,
         errors: &ErrorDecoder,
         limit: Duration,
     ) -> Result<Self> {
-        match dialer.dial(config, purpose, limit).await {
+        match dialer.dial(config, limit).await {
             Ok((client, task)) => Ok(Self { client, task }),
             Err(error) if config.password.is_some() => Err(errors.login(&error)),
             Err(error) => Err(errors.connect(&error)),

@@ -25,13 +25,9 @@ use leasehold_fencing::frame_to_value;
 use tokio::sync::broadcast::Receiver;
 use tokio::time::timeout;
 
-use super::transport::{self, Answer, Command, Dialer, Purpose, Request, Transport, TransportTask};
+use super::transport::{self, Answer, Command, Dialer, Request, Transport, TransportTask};
 use super::{addresses, hang_up, lookup};
 use crate::backend::redis::codec::error::is_reply;
-
-/// The number of push messages that can wait for dispatch (about 2 MB). fred reads a whole TCP segment before it
-/// yields, so a burst must fit.
-const PUSH_BUFFER: usize = 4096;
 
 pub(crate) struct FredDialer;
 
@@ -40,19 +36,18 @@ impl Dialer for FredDialer {
     fn dial<'a>(
         &'a self,
         config: &'a Config,
-        purpose: Purpose,
         limit: Duration,
     ) -> Request<'a, (transport::Client, TransportTask)> {
         Box::pin(async move {
             let Some(server) = lookup::named_server(config) else {
-                return connect(config, None, purpose, limit).await;
+                return connect(config, None, limit).await;
             };
             let answer = timeout(limit, lookup::addresses(server)).await;
             let answer = answer.map_err(|_| Error::new(ErrorKind::Timeout, ""))??;
             let in_turn = async {
                 let mut result = Err(Error::new(ErrorKind::IO, "the host name has no address"));
                 for address in &answer {
-                    result = connect(config, Some(*address), purpose, limit).await;
+                    result = connect(config, Some(*address), limit).await;
                     if !result.as_ref().is_err_and(is_unreachable) {
                         break;
                     }
@@ -61,7 +56,7 @@ impl Dialer for FredDialer {
             };
             let elsewhere = async {
                 let address = addresses::avoid_silent(&answer, limit).await?;
-                Some(connect(config, Some(address), purpose, limit).await)
+                Some(connect(config, Some(address), limit).await)
             };
             tokio::select! {
                 biased;
@@ -100,11 +95,10 @@ fn is_unreachable(error: &Error) -> bool {
 async fn connect(
     config: &Config,
     address: Option<SocketAddr>,
-    purpose: Purpose,
     limit: Duration,
 ) -> Result<(transport::Client, TransportTask), Error> {
     let pinned = address.map(|address| lookup::pin(config, address));
-    let client = build_client(pinned.as_ref().unwrap_or(config), purpose, limit)?;
+    let client = build_client(pinned.as_ref().unwrap_or(config), limit)?;
     let mut connected = client.reconnect_rx();
     let mut task = TransportTask::new(client.connect());
     tokio::select! {
@@ -116,7 +110,7 @@ async fn connect(
 
 /// Builds an unconnected client. It has no reconnect policy, so its task ends with its connection, and no default
 /// timeout, so every caller sets its own.
-fn build_client(config: &Config, purpose: Purpose, connect_timeout: Duration) -> Result<Client, Error> {
+fn build_client(config: &Config, connect_timeout: Duration) -> Result<Client, Error> {
     let config = Config {
         // With RESP3, fred loses the invalidation message of a flush.
         version: RespVersion::RESP2,
@@ -127,7 +121,7 @@ fn build_client(config: &Config, purpose: Purpose, connect_timeout: Duration) ->
     };
     Builder::from_config(config)
         .set_performance_config(PerformanceConfig {
-            broadcast_channel_capacity: if purpose == Purpose::Push { PUSH_BUFFER } else { 4 },
+            broadcast_channel_capacity: transport::CHANNEL_CAPACITY,
             ..PerformanceConfig::default()
         })
         .set_connection_config(ConnectionConfig {

@@ -136,10 +136,7 @@ impl Relogin {
 
     async fn log_in(&self, config: &Config) -> Result<()> {
         // fred closes a connection whose `AUTH` is refused, so the credentials are tried on a new connection first.
-        match Connection::connect(&*self.dialer, config, Purpose::Commands, &self.errors, self.limit)
-            .await
-            .map(drop)
-        {
+        match Connection::connect(&*self.dialer, config, &self.errors, self.limit).await.map(drop) {
             trial if self.purpose == Purpose::Push => trial,
             Err(error) if error.kind == BackendErrorKind::Denied => Err(error),
             // A server that accepts no more connections still accepts `AUTH`.

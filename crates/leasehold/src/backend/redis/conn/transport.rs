@@ -16,6 +16,9 @@ use futures_util::future::BoxFuture;
 use tokio::sync::broadcast::Receiver;
 use tokio_util::task::AbortOnDropHandle;
 
+/// The capacity of a transport's broadcast channels. fred allocates nine of them in full for each connection.
+pub(crate) const CHANNEL_CAPACITY: usize = 4;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Commands,
@@ -45,12 +48,7 @@ pub(crate) type Request<'a, T> = BoxFuture<'a, Result<T, Error>>;
 /// Opens connections.
 pub(crate) trait Dialer: Send + Sync {
     /// Connects and logs in. `limit` applies to each step.
-    fn dial<'a>(
-        &'a self,
-        config: &'a Config,
-        purpose: Purpose,
-        limit: Duration,
-    ) -> Request<'a, (Client, TransportTask)>;
+    fn dial<'a>(&'a self, config: &'a Config, limit: Duration) -> Request<'a, (Client, TransportTask)>;
 
     /// Returns the addresses of the server's host name. Dropping the future does not stop the lookup.
     fn look_up<'a>(&'a self, server: &'a Server) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>>;
@@ -92,7 +90,7 @@ pub(crate) trait Transport: Send + Sync {
     /// Completes when `SUNSUBSCRIBE` is written. A refusal arrives as the reply to the next command.
     fn unsubscribe_shard(&self, channel: String) -> Request<'_, ()>;
 
-    /// Returns the messages that arrive from now on.
+    /// Returns the messages that arrive from now on. A burst can exceed the channel's capacity before a task runs.
     fn messages(&self) -> Receiver<Message>;
 
     /// Returns the invalidations that arrive from now on.

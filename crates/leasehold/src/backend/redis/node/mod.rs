@@ -29,6 +29,7 @@ mod inspect;
 mod observe;
 mod process;
 mod push_checks;
+mod push_queue;
 mod push_state;
 mod reachability;
 mod route;

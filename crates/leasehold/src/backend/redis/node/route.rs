@@ -1,6 +1,7 @@
 //! Chooses how an acquisition travels, from what the node remembers about its lock.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::sync::OnceLock;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU32};
 
@@ -18,29 +19,31 @@ pub(super) enum Route {
     Batch { waits: bool },
 }
 
-/// Names are hashed to entries. A collision only makes a request take a slower route.
+/// Names are hashed to the entries of two tables. A collision only makes a request take a slower route.
 pub(super) struct Routes {
-    locks: Box<[Entry]>,
+    /// The lock has recently had a holder or waiters, so the batch script would skip it.
+    contended: Box<[AtomicBool]>,
+    /// Allocated for the first request that may wait for replicas.
+    replicated: OnceLock<Box<[Replicated]>>,
     /// The number of the latest batch of the acknowledgement task that has taken its jobs from the queue.
     begun: AtomicU32,
     /// The number of the latest such batch that has been sent, or has failed.
     sent: AtomicU32,
 }
 
+/// What decides whether a lock's request travels with its `WAIT`.
 #[derive(Default)]
-struct Entry {
+struct Replicated {
     /// The latest reply has refused this client.
     is_refused: AtomicBool,
-    /// The lock has recently had a holder or waiters, so the batch script would skip it.
-    is_contended: AtomicBool,
     /// The acknowledgement task's batch that has the latest request with `WAIT`.
     batch: AtomicU32,
 }
 
 impl Default for Routes {
     fn default() -> Self {
-        let locks = std::iter::repeat_with(Entry::default).take(1 << HASH_BITS).collect();
-        Self { locks, begun: AtomicU32::new(0), sent: AtomicU32::new(0) }
+        let replicated = OnceLock::new();
+        Self { contended: new_table(), replicated, begun: AtomicU32::new(0), sent: AtomicU32::new(0) }
     }
 }
 
@@ -56,7 +59,7 @@ impl Routes {
 
     /// Returns `true` if the request must join the acknowledgement task's next batch.
     fn choose_wait(&self, keys: &Keys) -> bool {
-        let entry = self.entry(keys);
+        let entry = &self.replicated.get_or_init(new_table)[index(keys)];
         // On a command connection, the request would overtake one that is in the current or the next batch.
         let follows_unsent = matches!(entry.batch.load(Relaxed).wrapping_sub(self.sent.load(Relaxed)), 1 | 2);
         let waits = follows_unsent || !entry.is_refused.load(Relaxed);
@@ -67,15 +70,17 @@ impl Routes {
     }
 
     pub(super) fn is_contended(&self, keys: &Keys) -> bool {
-        self.entry(keys).is_contended.load(Relaxed)
+        self.contended[index(keys)].load(Relaxed)
     }
 
     pub(super) fn set_contended(&self, keys: &Keys, is_contended: bool) {
-        self.entry(keys).is_contended.store(is_contended, Relaxed);
+        self.contended[index(keys)].store(is_contended, Relaxed);
     }
 
     pub(super) fn note_reply(&self, keys: &Keys, is_refused: bool) {
-        self.entry(keys).is_refused.store(is_refused, Relaxed);
+        if let Some(table) = self.replicated.get() {
+            table[index(keys)].is_refused.store(is_refused, Relaxed);
+        }
     }
 
     pub(super) fn note_batch_begun(&self) {
@@ -85,16 +90,29 @@ impl Routes {
     pub(super) fn note_batch_sent(&self) {
         self.sent.store(self.begun.load(Relaxed), Relaxed);
     }
+}
 
-    fn entry(&self, keys: &Keys) -> &Entry {
-        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(keys.name());
-        &self.locks[(hash >> (u64::BITS - HASH_BITS)) as usize]
-    }
+fn new_table<T: Default>() -> Box<[T]> {
+    std::iter::repeat_with(T::default).take(1 << HASH_BITS).collect()
+}
+
+fn index(keys: &Keys) -> usize {
+    let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(keys.name());
+    (hash >> (u64::BITS - HASH_BITS)) as usize
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_server_without_replicas_needs_no_table_for_them() {
+        let keys = Keys::new("", "a").unwrap();
+        let routes = Routes::default();
+        assert_eq!(routes.choose(&keys, false, true), Route::Batch { waits: false });
+        routes.note_reply(&keys, true);
+        assert!(routes.replicated.get().is_none());
+    }
 
     #[test]
     fn contended_locks_rarely_collide_with_others() {

@@ -13,13 +13,12 @@ use fred::error::Error;
 use fred::types::client::Invalidation;
 use fred::types::{Key, Message};
 use futures_util::FutureExt as _;
-use tokio::sync::broadcast::Receiver;
-use tokio::sync::broadcast::error::RecvError;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
 
 use super::destination::Destination;
 use super::push_checks::{is_alive, subscribe};
+use super::push_queue::{Overflow, PushQueue, relay};
 use super::push_state::PushStatus;
 use super::shard_channels::MAX_UNCOUNTED;
 use super::shard_subscriber;
@@ -43,8 +42,8 @@ struct Subscription {
     destination: Arc<Destination>,
     /// The server process that sends the messages, if it is known.
     run_id: Option<RunId>,
-    messages: Receiver<Message>,
-    invalidations: Receiver<Invalidation>,
+    messages: PushQueue<Message>,
+    invalidations: PushQueue<Invalidation>,
 }
 
 enum OpenError {
@@ -239,8 +238,8 @@ impl Subscriber<'_> {
     async fn open(&self) -> Result<Subscription, OpenError> {
         let state = self.state;
         let (mut connection, handshake) = state.open(Purpose::Push).await.map_err(OpenError::Failed)?;
-        let messages = connection.client.messages();
-        let invalidations = connection.client.invalidations();
+        let messages = relay(connection.client.messages());
+        let invalidations = relay(connection.client.invalidations());
         let run_id = handshake.run_id.filter(|_| handshake.identity.is_some());
         state.encoder.set_push_run_id(run_id);
         // As part of the handshake, which would be wasted if a busy server were given less time for this step.
@@ -339,19 +338,19 @@ impl Subscriber<'_> {
             tokio::select! {
                 biased;
                 message = messages.recv() => match message {
-                    Ok(message) => self.dispatch(&message, *run_id),
-                    Err(RecvError::Lagged(lost)) => {
-                        debug!(server = self.state.address(), lost, "the push buffer overflowed");
+                    Some(Ok(message)) => self.dispatch(&message, *run_id),
+                    Some(Err(Overflow)) => {
+                        debug!(server = self.state.address(), "the push buffer overflowed");
                         self.handler.notify(Push::Missed);
                     }
-                    Err(RecvError::Closed) => return End::Broken("the message stream ended"),
+                    None => return End::Broken("the message stream ended"),
                 },
                 invalidation = invalidations.recv() => {
                     // An empty list, as after a flush, means that any key may have changed.
                     let keys = match invalidation {
-                        Ok(invalidation) => invalidation.keys,
-                        Err(RecvError::Lagged(_)) => Vec::new(),
-                        Err(RecvError::Closed) => return End::Broken("the invalidation stream ended"),
+                        Some(Ok(invalidation)) => invalidation.keys,
+                        Some(Err(Overflow)) => Vec::new(),
+                        None => return End::Broken("the invalidation stream ended"),
                     };
                     self.handler.notify(Push::Changed(keys.into_iter().filter_map(Key::into_string).collect()));
                 }

@@ -227,22 +227,19 @@ fn refused_subscription_is_noticed_on_a_busy_thread() {
 }
 
 #[tokio::test]
-async fn push_burst_is_delivered_or_reported_as_missed() {
+async fn a_burst_of_push_messages_is_delivered_whole() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let mut client = Client::new(&server).await;
     client.ensure_subscribed().await;
+    client.discard_pushes();
     let channel = client.channel(&server);
-    let message = format!("g {}:1 7 7 5000 1 a", client.id);
-    let script = "for i = 1, 20000 do redis.call('PUBLISH', ARGV[1], ARGV[2]) end";
-    admin.call(&["EVAL", script, "0", &channel, &message]).await;
-    let mut grants = 0;
-    while grants < 20_000 {
-        match client.next_push().await {
-            Push::Grants(_) => grants += 1,
-            Push::Missed => break,
-            other => panic!("{other:?}"),
-        }
+    // The server writes none of the messages until the script has ended.
+    let script = "for i = 1, 20000 do redis.call('PUBLISH', ARGV[1], 'g ' .. ARGV[2] .. ':1 ' .. i .. ' 7 5000 1 a') end";
+    admin.call(&["EVAL", script, "0", &channel, &client.id.to_string()]).await;
+    for token in 1..=20_000 {
+        let push = client.next_push().await;
+        assert!(matches!(&push, Push::Grants(grants) if grants[0].token == token), "{token}: {push:?}");
     }
     // Malformed messages are dropped, and later ones still arrive.
     for malformed in ["", "g", "nonsense", "g x 1 1 1 99 a", "\u{fffd}"] {
