@@ -57,7 +57,9 @@ pub(super) async fn acquire(
     };
     drop(in_flight);
     gate::check_reply(state)?;
-    state.routes.note_reply(keys, !matches!(reply.body, AcquireReply::Held { .. }));
+    if acknowledge::is_required(state) == Some(true) {
+        state.routes.note_reply(keys, !matches!(reply.body, AcquireReply::Held { .. }));
+    }
 
     // A grant is acknowledged with its claim.
     if share.is_hold() && matches!(reply.body, AcquireReply::Held { unclaimed: false, .. }) {

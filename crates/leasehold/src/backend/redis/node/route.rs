@@ -23,7 +23,7 @@ pub(super) enum Route {
 pub(super) struct Routes {
     /// The lock has recently had a holder or waiters, so the batch script would skip it.
     contended: Box<[AtomicBool]>,
-    /// Allocated for the first request that may wait for replicas.
+    /// Allocated only for a server with replicas.
     replicated: OnceLock<Box<[Replicated]>>,
     /// The number of the latest batch of the acknowledgement task that has taken its jobs from the queue.
     begun: AtomicU32,
@@ -59,7 +59,7 @@ impl Routes {
 
     /// Returns `true` if the request must join the acknowledgement task's next batch.
     fn choose_wait(&self, keys: &Keys) -> bool {
-        let entry = &self.replicated.get_or_init(new_table)[index(keys)];
+        let entry = self.replicated(keys);
         // On a command connection, the request would overtake one that is in the current or the next batch.
         let follows_unsent = matches!(entry.batch.load(Relaxed).wrapping_sub(self.sent.load(Relaxed)), 1 | 2);
         let waits = follows_unsent || !entry.is_refused.load(Relaxed);
@@ -77,10 +77,9 @@ impl Routes {
         self.contended[index(keys)].store(is_contended, Relaxed);
     }
 
+    /// Records a reply of a server with replicas.
     pub(super) fn note_reply(&self, keys: &Keys, is_refused: bool) {
-        if let Some(table) = self.replicated.get() {
-            table[index(keys)].is_refused.store(is_refused, Relaxed);
-        }
+        self.replicated(keys).is_refused.store(is_refused, Relaxed);
     }
 
     pub(super) fn note_batch_begun(&self) {
@@ -89,6 +88,10 @@ impl Routes {
 
     pub(super) fn note_batch_sent(&self) {
         self.sent.store(self.begun.load(Relaxed), Relaxed);
+    }
+
+    fn replicated(&self, keys: &Keys) -> &Replicated {
+        &self.replicated.get_or_init(new_table)[index(keys)]
     }
 }
 
@@ -110,7 +113,7 @@ mod tests {
         let keys = Keys::new("", "a").unwrap();
         let routes = Routes::default();
         assert_eq!(routes.choose(&keys, false, true), Route::Batch { waits: false });
-        routes.note_reply(&keys, true);
+        routes.set_contended(&keys, true);
         assert!(routes.replicated.get().is_none());
     }
 
