@@ -23,6 +23,7 @@
 //! `slot` starts the attempts of a scheduled job, and `attempt` records their results. `program` checks beforehand
 //! that the job can start, and `shell_line` that `sh` understands it. `witness` tells whether a signal has reached it.
 //! `finish` ends the hold, and `shutdown` tells it when to stop waiting for the server.
+//! `systemd` warns of a unit that expects the job to be its main process.
 
 mod attempt;
 mod command_tag;
@@ -45,6 +46,7 @@ mod slow_clock;
 mod summary;
 mod supervisor;
 mod sys;
+mod systemd;
 mod watchdog;
 mod witness;
 

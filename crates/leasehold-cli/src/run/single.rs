@@ -1,7 +1,7 @@
 //! `run`: acquires the lock, runs the job, and reports the result.
 
 use std::os::unix::net::UnixStream;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use leasehold::Slot;
 use tracing::{error, info, warn};
@@ -14,13 +14,19 @@ use super::slot::{self, Entry};
 use super::summary::{self, Summary};
 use super::supervisor;
 use super::sys;
-use crate::acquire::{self, AcquireOutcome, Mode};
+use super::systemd;
+use crate::acquire::{self, AcquireOutcome, Blocker, Mode};
 use crate::args::Run;
 use crate::exit::{self, ExitResult, Failure};
-use crate::inspect::Success;
+use crate::inspect::{Success, who};
 use crate::log::SCHEDULE;
 use crate::settings::Settings;
 use crate::signals::{BlockedSignals, Signals};
+use crate::text::{command_for, format_duration};
+
+/// The age up to which a holder causes no warning. The server does not store a holder's own limit, which may be longer
+/// than the caller's `--max-hold`.
+const LONG_HOLD: Duration = Duration::from_hours(1);
 
 /// Runs the job and returns the exit code. Must be called before any thread starts.
 pub(crate) fn run(settings: &Settings, run: &Run) -> ExitResult {
@@ -39,6 +45,7 @@ pub(crate) fn run(settings: &Settings, run: &Run) -> ExitResult {
     };
     let blocked = BlockedSignals::block_for_job()?;
     let plan = Plan::new(settings, &run.name, mode, &run.lock_options.hold, &run.job, blocked.previous_mask)?;
+    systemd::warn_of_main_process_features();
     let mut summary = Summary { lock: run.name.clone(), ..Summary::default() };
     let ended = launch(
         settings,
@@ -85,9 +92,10 @@ async fn supervise(
         Ok(Entry::Lock(AcquireOutcome::Signal(code), _)) => return Ok(code),
         Ok(Entry::Lock(AcquireOutcome::Busy(busy), _)) => {
             if run.conflict_exit_code != exit::OK {
-                error!(lock = name, "{name} is busy: {busy}");
+                error!(lock = name, "{name} is busy: {}", busy.description);
             }
-            summary.busy = Some(busy);
+            warn_of_long_hold(run, &busy);
+            summary.busy = Some(busy.description);
             return Ok(run.conflict_exit_code);
         }
         Ok(Entry::AlreadyDone(success)) => {
@@ -110,4 +118,23 @@ async fn supervise(
     };
     let ended = supervisor::run_job(plan, hold, signals, Shutdown::by_signal(), watchdog, summary).await?;
     Ok(summary::exit_code(run, ended, summary.stop_reason.is_some()))
+}
+
+/// Warns if the holder is too old to be an earlier run of the same command line, so that `-q -E 0` cannot hide it.
+fn warn_of_long_hold(run: &Run, blocker: &Blocker) {
+    let name = &run.name;
+    if let Some(max_hold) = run.job.max_hold
+        && let Some(holder) = &blocker.holder
+        && let Some(age) = holder.held_for()
+        && age > max_hold.max(LONG_HOLD)
+    {
+        warn!(
+            target: SCHEDULE,
+            lock = name,
+            "{name} is skipped: {} has held the lock for {}, which is longer than this job's --max-hold; see {}",
+            who(holder),
+            format_duration(age),
+            command_for("show", name)
+        );
+    }
 }
