@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Busy, Client, Guard, HoldOptions, Kind};
+use leasehold::{Busy, Client, ClientHolder, Guard, HoldOptions, Holder, Kind};
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::{info, warn};
 
@@ -66,10 +66,23 @@ pub(crate) enum Mode {
 
 pub(crate) enum AcquireOutcome {
     Guard(Client, Guard),
-    /// Contains a description of the holder.
-    Busy(String),
+    Busy(Blocker),
     /// A signal interrupted the wait. Contains the exit code.
     Signal(u8),
+}
+
+/// What has kept the command from acquiring the lock.
+pub(crate) struct Blocker {
+    pub(crate) description: String,
+    /// The holder, if the server's reply names one. A lock that is resting for its minimum hold time has none.
+    pub(crate) holder: Option<Box<ClientHolder>>,
+}
+
+impl Blocker {
+    fn new(busy: &Busy) -> Self {
+        let holder = busy.holder().and_then(Holder::client);
+        Self { description: busy.to_string(), holder: holder.cloned().map(Box::new) }
+    }
 }
 
 /// Connects and acquires the lock, unless a signal arrives first.
@@ -119,9 +132,9 @@ struct Request<'a> {
 }
 
 impl Request<'_> {
-    /// Waits for at most `wait`, also while the name is held as the other kind of lock. Returns the guard, or a
-    /// description of the holder.
-    async fn acquire(&self, mode: Mode, wait: Duration) -> Result<Result<Guard, String>, leasehold::Error> {
+    /// Waits for at most `wait`, also while the name is held as the other kind of lock. Returns the guard, or
+    /// what blocks it.
+    async fn acquire(&self, mode: Mode, wait: Duration) -> Result<Result<Guard, Blocker>, leasehold::Error> {
         let started = Instant::now();
         let remaining = || if wait == UNLIMITED { wait } else { wait.saturating_sub(started.elapsed()) };
         let mut current = mode;
@@ -140,7 +153,7 @@ impl Request<'_> {
                     flock::warn_of_timeout(self.settings);
                     continue;
                 }
-                Some(busy) => return Ok(Err(busy.to_string())),
+                Some(busy) => return Ok(Err(Blocker::new(busy))),
                 None => {}
             }
             let holder = match (mode, error.other_kind()) {
@@ -154,7 +167,7 @@ impl Request<'_> {
                 _ => return Err(error),
             };
             if remaining().is_zero() {
-                return Ok(Err(holder.to_owned()));
+                return Ok(Err(Blocker { description: holder.to_owned(), holder: None }));
             }
             if self.lock_options.wait.is_none() {
                 flock::warn_of_timeout(self.settings);

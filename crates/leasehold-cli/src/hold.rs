@@ -30,7 +30,7 @@ pub(crate) async fn acquire(settings: &Settings, args: &Acquire, blocked: Blocke
         AcquireOutcome::Guard(_, guard) => print_hand_off(&guard),
         AcquireOutcome::Signal(code) => Ok(code),
         AcquireOutcome::Busy(busy) => {
-            error!(lock = args.name, "{} is busy: {busy}", args.name);
+            error!(lock = args.name, "{} is busy: {}", args.name, busy.description);
             Ok(exit::BUSY)
         }
     }

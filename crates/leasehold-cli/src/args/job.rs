@@ -24,6 +24,8 @@ pub(crate) struct JobOptions {
     ///
     /// It cannot end work behind `docker exec`, `ssh` or `kubectl exec`, which needs a shorter `timeout` on the far side.
     /// [default: no limit]
+    ///
+    /// If `run` gives up on a lock whose holder is older than both TIME and one hour, it warns even with -q and -E 0.
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = "Lock")]
     pub(crate) max_hold: Option<Duration>,
 

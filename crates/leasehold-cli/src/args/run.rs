@@ -171,7 +171,7 @@ pub(crate) struct Run {
 
     /// Exit code if the lock is busy
     ///
-    /// 0 also suppresses the error message.
+    /// 0 also suppresses the error message, but not the warning about a holder that is older than --max-hold.
     #[arg(short = 'E', long, value_name = "CODE", default_value_t = exit::BUSY, help_heading = "Exit status")]
     pub(crate) conflict_exit_code: u8,
 

@@ -216,6 +216,9 @@ pub(crate) struct Cron {
 /// A job is overdue if it has not started within a minute after an occurrence, or during a whole period of --once-per.
 /// The server keeps the job's record for 30 days after that.
 ///
+/// A job is held if a client holds its lock without an attempt, as after a `run` by hand without the job's slot. The list
+/// then shows that holder and its age. For a holder of another library or of a read-write lock, use `show`.
+///
 /// If a second schedule has been in use under the same name for over ten minutes, the list shows a conflict.
 ///
 /// If a shard is unavailable, or migrates hash slots during the scan, the command prints the jobs that it found, and
@@ -234,9 +237,10 @@ pub(crate) struct Jobs {
 
     /// Print one line of JSON per job.
     ///
-    /// The fields are `name`, `state`, `running`, `failed`, `overdue`, `handed_over`, `paused`, `retry_due`, `lost_runs`,
-    /// `created`, `schedule`, `zone`, `conflict`, `pause`, `last_pause`, `next_occurrence`, `current_attempt`,
-    /// `last_success`, `last_failure`, `last_hand_over` and `missed`. `show --json` has the same object as `job`.
+    /// The fields are `name`, `state`, `running`, `failed`, `overdue`, `handed_over`, `paused`, `held`, `retry_due`,
+    /// `lost_runs`, `created`, `schedule`, `zone`, `conflict`, `pause`, `last_pause`, `next_occurrence`,
+    /// `current_attempt`, `holder_without_attempt`, `last_success`, `last_failure`, `last_hand_over` and `missed`.
+    /// `show --json` has the same object as `job`.
     #[arg(long)]
     pub(crate) json: bool,
 

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 use leasehold::{ClientHolder, FailedAttempt, JobStatus, SlotAttempt};
 use serde::Serialize;
 
-use super::holder::describe;
+use super::holder::{describe, millis};
 use super::success::Success;
 use crate::text::{format_duration, timestamp};
 
@@ -14,13 +14,14 @@ use crate::text::{format_duration, timestamp};
 #[allow(clippy::struct_excessive_bools, reason = "the states are independent")]
 pub(super) struct Job<'a> {
     name: &'a str,
-    /// The first that applies of `unknown`, `overdue`, `failed`, `running`, `handed over`, `paused` and `ok`.
+    /// The first that applies of `unknown`, `overdue`, `failed`, `running`, `handed over`, `paused`, `held` and `ok`.
     state: &'static str,
     running: bool,
     failed: bool,
     overdue: bool,
     handed_over: bool,
     paused: bool,
+    held: bool,
     retry_due: bool,
     lost_runs: Option<u64>,
     created: Option<String>,
@@ -32,6 +33,7 @@ pub(super) struct Job<'a> {
     last_pause: Option<Pause<'a>>,
     next_occurrence: Option<String>,
     current_attempt: Option<Attempt<'a>>,
+    holder_without_attempt: Option<Holder<'a>>,
     last_success: Option<Success>,
     last_failure: Option<Failure<'a>>,
     last_hand_over: Option<HandOver<'a>>,
@@ -57,6 +59,17 @@ struct Attempt<'a> {
     #[serde(rename = "attempt")]
     number: u32,
     started: Option<String>,
+    owner: &'a str,
+    label: Option<&'a str>,
+    host: Option<&'a str>,
+    process: Option<u32>,
+    token: u64,
+}
+
+#[derive(Serialize)]
+struct Holder<'a> {
+    since: Option<String>,
+    held_ms: Option<u64>,
     owner: &'a str,
     label: Option<&'a str>,
     host: Option<&'a str>,
@@ -113,6 +126,7 @@ impl<'a> Job<'a> {
             overdue: status.is_some_and(|job| job.is_overdue_after(grace)),
             handed_over: status.is_some_and(JobStatus::is_handed_over),
             paused: status.is_some_and(|job| job.pause().is_some()),
+            held: status.is_some_and(|job| job.holder_without_attempt().is_some()),
             retry_due: status.is_some_and(JobStatus::is_retry_due),
             lost_runs: status.map(JobStatus::lost_runs),
             created: status.and_then(JobStatus::created_at).map(timestamp),
@@ -125,6 +139,7 @@ impl<'a> Job<'a> {
             last_pause: status.and_then(JobStatus::last_pause).map(Pause::new),
             next_occurrence: status.and_then(JobStatus::next_occurrence).map(timestamp),
             current_attempt: status.and_then(JobStatus::running).map(Attempt::new),
+            holder_without_attempt: status.and_then(JobStatus::holder_without_attempt).map(Holder::new),
             last_success: status.and_then(JobStatus::last_success).map(Success::new),
             last_failure: status.and_then(last_failure).map(failure),
             last_hand_over: status.and_then(last_hand_over).map(hand_over),
@@ -155,6 +170,20 @@ impl<'a> Attempt<'a> {
     }
 }
 
+impl<'a> Holder<'a> {
+    fn new(holder: &'a ClientHolder) -> Self {
+        Self {
+            since: holder.since().map(timestamp),
+            held_ms: holder.held_for().map(millis),
+            owner: holder.owner(),
+            label: holder.label(),
+            host: holder.host(),
+            process: holder.process(),
+            token: holder.token(),
+        }
+    }
+}
+
 /// Returns the job's latest failure. A hand-over counts as one only while it makes the job failed.
 pub(super) fn last_failure(job: &JobStatus) -> Option<&FailedAttempt> {
     job.last_failure().filter(|failure| job.is_failed() || !failure.is_handed_over())
@@ -173,6 +202,8 @@ fn states(status: Option<&JobStatus>, grace: Duration) -> Vec<&'static str> {
         (job.running().is_some(), "running"),
         (job.is_handed_over(), "handed over"),
         (job.pause().is_some(), "paused"),
+        // This is last, because `state_cell` continues it with the holder.
+        (job.holder_without_attempt().is_some(), "held"),
     ];
     let states: Vec<_> = states.into_iter().filter_map(|(applies, state)| applies.then_some(state)).collect();
     if states.is_empty() { vec!["ok"] } else { states }
@@ -186,12 +217,20 @@ pub(super) fn cells(name: &str, status: Option<&JobStatus>, grace: Duration) -> 
         |text: fn(&JobStatus) -> Option<String>| status.and_then(text).unwrap_or_else(|| "-".to_owned());
     [
         name.to_owned(),
-        states(status, grace).join(", "),
+        state_cell(status, grace),
         cell(|job| Some(relative(job, job.last_success()?.finished_at()))),
         cell(|job| Some(relative(job, last_failure(job)?.failed_at()))),
         cell(|job| Some(relative(job, due(job)?))),
         cell(schedule),
     ]
+}
+
+/// Returns a text such as `overdue, held by process 4121 on app-7 for 3 h 12 m`.
+fn state_cell(status: Option<&JobStatus>, grace: Duration) -> String {
+    let states = states(status, grace).join(", ");
+    let Some(holder) = status.and_then(JobStatus::holder_without_attempt) else { return states };
+    let age = holder.held_for().map(|age| format!(" for {}", format_duration(age)));
+    format!("{states} by {}{}", who(holder), age.unwrap_or_default())
 }
 
 /// Returns the lines that `show` prints for a job.
@@ -251,7 +290,8 @@ fn schedule(job: &JobStatus) -> Option<String> {
     Some(format!("{} ({}){}", job.schedule()?, job.zone()?, conflict.unwrap_or_default()))
 }
 
-fn who(holder: &ClientHolder) -> String {
+/// Describes a holder by its label and process.
+pub(crate) fn who(holder: &ClientHolder) -> String {
     describe(holder.owner(), holder.label(), holder.host(), holder.process())
 }
 

@@ -12,6 +12,7 @@ mod success;
 mod top;
 mod watch;
 
+pub(crate) use job::who;
 pub(crate) use jobs::jobs;
 pub(crate) use list::list;
 pub(crate) use row::Row;

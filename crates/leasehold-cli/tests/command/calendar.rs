@@ -42,7 +42,7 @@ impl Calendar {
         output.out.trim().to_owned()
     }
 
-    async fn hang(&self, options: &[&str]) -> Child {
+    pub(crate) async fn hang(&self, options: &[&str]) -> Child {
         let mut child =
             self.command(options, "echo started; read -r line").stdin(Stdio::piped()).spawn().unwrap();
         read_until(&mut child.stdout, "started\n").await;

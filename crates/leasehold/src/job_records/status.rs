@@ -7,6 +7,7 @@ use super::fixed_slot::{NextRun, OVERDUE_AFTER, ScheduleUse, SlotId};
 use super::pause::Pause;
 use super::success::Success;
 use crate::base::ServerTime;
+use crate::types::ClientHolder;
 
 /// How long two schedules may both be in use, as in a rolling deployment, before they conflict.
 const DEPLOYMENT_TIME: Duration = Duration::from_secs(600);
@@ -48,6 +49,8 @@ pub struct JobStatus {
     pub(crate) uses: Vec<ScheduleUse>,
     /// The latest pause, which may have ended.
     pub(crate) pause: Option<Pause>,
+    /// The lock's holder at `read_at`, which is not part of the stored record.
+    pub(crate) holder: Option<Box<ClientHolder>>,
 }
 
 impl JobStatus {
@@ -61,6 +64,16 @@ impl JobStatus {
     #[must_use]
     pub fn running(&self) -> Option<&SlotAttempt> {
         self.attempts.running.as_ref()
+    }
+
+    /// Returns the lock's holder if it is not [running](Self::running) an attempt, as when someone has started the work
+    /// without a slot. No attempt can start until that hold ends.
+    ///
+    /// An ordinary run is also such a holder for a moment, before and after its attempt. This does not cover other
+    /// libraries, or a name that is in use as another primitive. [`Lock::inspect`](crate::Lock::inspect) reports those.
+    #[must_use]
+    pub fn holder_without_attempt(&self) -> Option<&ClientHolder> {
+        self.holder.as_deref().filter(|_| self.running().is_none())
     }
 
     /// Returns `true` if an attempt has failed and none has succeeded since.

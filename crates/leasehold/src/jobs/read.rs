@@ -75,6 +75,7 @@ impl Lock {
             job.count_failure(None, job.read_at);
             // The server cannot evaluate a schedule, so each reader moves the due time past the pause.
             job.skip_pause();
+            job.holder.clone_from(&records.holder);
         }
         Ok(records)
     }
@@ -82,8 +83,9 @@ impl Lock {
     /// Warns if the lock's holder is not working on the slot that is scheduled at `time`, but on an earlier one.
     pub(super) fn warn_of_earlier_run(&self, records: &SlotRecords, time: SystemTime) {
         let name = self.name();
-        // `running` is the attempt in progress in any slot. `held_since` is when the lock's holder acquired it.
-        let run = match (records.job.as_ref().and_then(JobStatus::running), records.held_since) {
+        let held_since = records.holder.as_ref().and_then(|holder| holder.since);
+        // `running` is the attempt in progress in any slot.
+        let run = match (records.job.as_ref().and_then(JobStatus::running), held_since) {
             (Some(run), _) if run.scheduled_at().is_some_and(|earlier| earlier < time) => {
                 format!("the earlier run for {} by {}", run.slot(), run.holder.name().escape_debug())
             }

@@ -8,6 +8,7 @@ use crate::base::{Keys, OwnerId, ServerTime};
 use crate::job_records::attempt::Attempts;
 use crate::job_records::fixed_slot::{FixedSlot, SlotId};
 use crate::job_records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, Success};
+use crate::types::ClientHolder;
 
 /// A request for the records of an exclusive lock's job, and of one of its slots.
 #[derive(Debug, Clone, Copy)]
@@ -101,8 +102,8 @@ pub(crate) struct SlotRecords {
     pub(crate) attempts: Attempts,
     pub(crate) last_success: Option<Success>,
     pub(crate) job: Option<JobStatus>,
-    /// When the lock's holder acquired it.
-    pub(crate) held_since: Option<ServerTime>,
+    /// The lock's holder. Redis reports the writer of a read-write lock only during its attempt, and without its name.
+    pub(crate) holder: Option<Box<ClientHolder>>,
 }
 
 impl BackendError {

@@ -7,7 +7,7 @@ use super::entry::Entry;
 use super::jobs::Jobs;
 use super::state::Shared;
 use crate::backend::api::{ServerTime, SlotOp, SlotRecords, SlotReply, SlotRequest, Worker};
-use crate::base::Kind;
+use crate::base::{Kind, Moment};
 use crate::job_records::attempt::{Attempts, Retry};
 use crate::job_records::fixed_slot::{FixedSlot, KEEP_JOB, SlotId};
 use crate::job_records::rules::schedule::{self, Registration};
@@ -140,7 +140,7 @@ impl Job<'_> {
             attempts,
             last_success: self.records.last_successes.get(&self.name, read_at).map(read),
             job,
-            held_since: hold.map(|hold| ServerTime(hold.since.as_micros())),
+            holder: hold.map(|hold| Box::new(hold.holder(Moment::from_micros(read_at.0)))),
         }))
     }
 

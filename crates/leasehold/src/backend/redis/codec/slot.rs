@@ -184,7 +184,7 @@ fn format_attempt(SlotAttempt { slot, number, id, holder, retry, by_loop, .. }: 
 /// Decodes the reply of any script in `job/`. `records_reply` in `lib/job.lua` builds the first form.
 ///
 /// ```text
-/// records now holder metadata last_success success <attempts> <job>
+/// records now holder metadata who last_success success <attempts> <job>
 /// no      now found
 /// foreign now key
 /// ```
@@ -200,9 +200,11 @@ pub(crate) fn reply(value: Value) -> Result<SlotReply> {
 
 fn records(fields: &mut Fields, read_at: ServerTime) -> Result<SlotRecords> {
     let holder = fields.string()?;
+    let metadata = fields.string()?;
+    let who = fields.string()?;
     Ok(SlotRecords {
         read_at,
-        held_since: metadata_item(&fields.string()?, 's').map(ServerTime),
+        holder: (!holder.is_empty()).then(|| Box::new(client_holder(&holder, &metadata, &who, read_at))),
         last_success: optional(fields, |text| parse_success(text, read_at))?,
         success: optional(fields, |text| parse_success(text, read_at))?,
         attempts: job_record(fields, &holder, read_at)?.unwrap_or_default().attempts,
@@ -237,6 +239,7 @@ fn job_record(fields: &mut Fields, holder: &str, read_at: ServerTime) -> Result<
         counted: optional(fields, |text| Some(SlotId(text.to_owned())))?,
         uses: optional(fields, |text| text.lines().map(parse_use).collect())?.unwrap_or_default(),
         pause: optional(fields, parse_pause)?,
+        holder: None,
     }))
 }
 

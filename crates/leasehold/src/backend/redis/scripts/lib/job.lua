@@ -113,7 +113,7 @@ local function records_reply(name, records, now)
   holder = holder and string.sub(holder, #'o' + 1) or running and running.owner
   local metadata = holder and worker_metadata(name, holder, now)
   local reply = {
-    'records', now, metadata and holder or '', metadata or '',
+    'records', now, metadata and holder or '', metadata or '', metadata and short_field(name, 'who') or '',
     records.last_success or '', records.success or '',
   }
   for _, record in ipairs({records.attempts, records.job}) do
