@@ -45,6 +45,7 @@ impl Log {
         let first =
             log.split_once('\n').filter(|(first, _)| starts.iter().any(|start| first.starts_with(start)));
         let line = first.map_or(&*log, |(_, rest)| rest);
+        let line = line.split("the term as the leader has ended").next().unwrap();
         let token = line.trim_end().rsplit(' ').next().unwrap();
         assert_eq!(line, format!("hold{{lock={lock:?} token={token}}}: working with {token}\n"));
     }
@@ -201,15 +202,34 @@ async fn the_warning_of_a_long_wait_is_in_the_span_of_the_callers_hold() -> anyh
     Ok(())
 }
 
-#[tokio::test]
-async fn a_leader_logs_each_term_with_its_token() -> anyhow::Result<()> {
+#[tokio::test(start_paused = true)]
+async fn a_leader_logs_the_start_and_the_end_of_each_term() -> anyhow::Result<()> {
     own_process!(Ok(()));
     let (log, _capture) = Log::capture(Level::INFO, FmtSpan::NONE);
     let election = Store::new().client().election("a")?;
     for _ in 0..2 {
         let term = election.campaign("me").await?.term();
-        assert_eq!(log.take(), format!("elected as the leader lock=\"a\" token={term}\n"));
+        let start = format!("elected as the leader lock=\"a\" token={term}");
+        let end = format!("the term as the leader has ended lock=\"a\" token={term} held_for=0ns");
+        assert_eq!(log.take().lines().collect::<Vec<_>>(), [start, end]);
     }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_standby_logs_its_leader_once() -> anyhow::Result<()> {
+    own_process!(Ok(()));
+    let store = Store::new();
+    let _leadership = store.builder().label("first").connect().await?.election("a")?.campaign("me").await?;
+    let (log, _capture) = Log::capture(Level::INFO, FmtSpan::NONE);
+    let election = store.client().election("a")?;
+    assert!(timeout(SECOND * 300, election.campaign("me")).await.is_err());
+    let line = log.take();
+    assert!(
+        line.starts_with("waiting as a standby: the election is held by") && line.contains("first"),
+        "{line}"
+    );
+    assert_eq!(line.lines().count(), 1, "{line}");
     Ok(())
 }
 

@@ -134,6 +134,6 @@ async fn a_leader_that_steps_down_on_request_logs_no_alarm() {
         client.close_within(LIMIT).await;
     };
     tokio::join!(Box::pin(election.run("me", lead)), Box::pin(operator)).0.unwrap();
-    assert_eq!((terms.get(), log.containing("lock lost").len()), (2, 2));
+    assert_eq!((terms.get(), log.containing("the term as the leader has ended").len()), (2, 2));
     assert_eq!([log.warnings(), log.errors()].concat(), [""; 0]);
 }

@@ -58,13 +58,7 @@ impl Candidacy {
         let contact = Arc::<Contact>::default();
         let shared = contact.clone();
         let name = lock.name().to_owned();
-        let on_wait = lock.on_wait.clone();
-        let lock = lock.for_work().on_wait(move |busy| {
-            shared.note_reply(&name);
-            if let Some(callback) = &on_wait {
-                callback(busy);
-            }
-        });
+        let lock = lock.for_work().also_on_wait(move |_| shared.note_reply(&name));
         Ok(Self { lock, contact, elected: None, retries: 0, last_term: TermEnd::Interrupted })
     }
 

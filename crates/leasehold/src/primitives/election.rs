@@ -1,6 +1,8 @@
 //! Leader election.
 
 use std::fmt::Display;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use super::candidacy::Candidacy;
@@ -12,7 +14,7 @@ use crate::backend::api::Observation;
 use crate::base::{LostReason, panic};
 use crate::engine::{self, IfAbandoned, WorkKind};
 use crate::guard::{Held, Leadership};
-use crate::types::{Error, ErrorKind, Leader, Remaining, Seen, StopOutcome, limits};
+use crate::types::{Busy, Error, ErrorKind, Leader, Remaining, Seen, StopOutcome, limits};
 
 /// An election of one leader among candidates. Created by [`Client::election`](crate::Client::election). Cheap to
 /// clone.
@@ -180,15 +182,18 @@ impl Election {
     pub async fn campaign(&self, value: &str) -> Result<Leadership, Error> {
         self.check_candidate(value)?;
         let deadline = Deadline::start(&self.lock);
-        let lock = self.lock.for_standby();
+        let lock = self.lock.for_standby().also_on_wait(log_standby_once());
         let mut failures = 0_u32;
         loop {
             let guard = deadline.apply(&lock).acquire().await?;
             match deadline.reply(Box::pin(Leadership::begin(guard, value, self.lock.spec.lease))).await {
                 Err(error) if may_campaign_again(&error) && !deadline.has_passed() => {
-                    deadline.cut_off(self.lock.driver.context.back_off(failures)).await.ok_or(error)?;
+                    deadline
+                        .cut_off(self.lock.driver.context.back_off(failures))
+                        .await
+                        .ok_or(error.before_work())?;
                 }
-                result => return result,
+                result => return result.map_err(Error::before_work),
             }
             failures = failures.saturating_add(1);
         }
@@ -299,6 +304,16 @@ impl HoldOptions for Election {}
 impl MapLocks for Election {
     fn try_map_locks<E>(self, change: impl Fn(Lock) -> Result<Lock, E>) -> Result<Self, E> {
         Ok(Self { lock: change(self.lock)? })
+    }
+}
+
+/// Returns an `on_wait` callback that logs the first holder behind which a candidate waits.
+fn log_standby_once() -> impl Fn(&Busy) {
+    let has_logged = AtomicBool::new(false);
+    move |busy| {
+        if busy.holder().is_some() && !has_logged.swap(true, Relaxed) {
+            tracing::info!(lock = busy.lock(), "waiting as a standby: the election is {busy}");
+        }
     }
 }
 

@@ -193,7 +193,7 @@ impl AllLocks {
                 result
             }
         };
-        result.map_err(|error| tried.replace_own_busy(error))
+        result.map_err(|error| tried.replace_own_busy(error).before_work())
     }
 
     shared_options!(pub);

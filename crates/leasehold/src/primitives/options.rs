@@ -238,6 +238,17 @@ impl Lock {
         Self { on_wait: Some(Arc::new(callback)), ..self }
     }
 
+    /// Adds `first` before the user's [`on_wait`](Self::on_wait) callback.
+    pub(super) fn also_on_wait(mut self, first: impl Fn(&Busy) + Send + Sync + 'static) -> Self {
+        let second = self.on_wait.take();
+        self.on_wait(move |busy| {
+            first(busy);
+            if let Some(second) = &second {
+                second(busy);
+            }
+        })
+    }
+
     /// Makes a waiter confirm its full lease with the server before it gets the guard, which adds a round trip.
     ///
     /// By default a waiter starts at once with a short first lease (a sixth of the lease, between 1 s and 5 s), and

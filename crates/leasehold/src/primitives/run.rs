@@ -177,6 +177,6 @@ impl Lock {
             Acquired::Busy(busy) => Err(Error::from_busy(busy)),
         });
         timer.end(outcome_label(&result));
-        result
+        result.map_err(Error::before_work)
     }
 }

@@ -134,10 +134,18 @@ struct Inner {
     context: Option<Context>,
     detail: Option<Detail>,
     may_have_run: bool,
-    work_finished: bool,
+    work: Work,
 }
 
 /// The cause of an error, in a form that a program can inspect.
+/// How far the work under the lock has got.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Work {
+    Unknown,
+    NotStarted,
+    Finished,
+}
+
 #[derive(Debug, Clone)]
 pub(crate) enum Detail {
     Lost(LostReason),
@@ -205,8 +213,13 @@ impl Error {
         self
     }
 
+    pub(crate) fn before_work(mut self) -> Self {
+        self.0.work = Work::NotStarted;
+        self
+    }
+
     pub(crate) fn after_finished_work(mut self) -> Self {
-        self.0.work_finished = true;
+        self.0.work = Work::Finished;
         self
     }
 
@@ -239,7 +252,7 @@ impl Error {
     /// compare the [name](Self::lock).
     #[must_use]
     pub fn is_work_finished(&self) -> bool {
-        self.0.work_finished
+        self.0.work == Work::Finished
     }
 
     /// Returns why the hold was lost, if the kind is [`ErrorKind::Lost`].
@@ -268,7 +281,7 @@ impl Error {
             context: None,
             detail: None,
             may_have_run: false,
-            work_finished: false,
+            work: Work::Unknown,
         }))
     }
 
@@ -352,14 +365,16 @@ impl fmt::Display for Error {
         if let Some(lock) = &inner.lock {
             write!(f, "lock {lock:?}: ")?;
         }
-        if inner.work_finished {
+        if self.is_work_finished() {
             f.write_str("the work finished, but ")?;
         }
         f.write_str(&inner.message)?;
-        if self.may_have_changed_server() {
-            f.write_str("; the request may have been applied")?;
+        match inner.work {
+            _ if !self.may_have_changed_server() => Ok(()),
+            // The client undoes the request, so the reader needs to know only what has become of the work.
+            Work::NotStarted => f.write_str("; no work has started under this lock"),
+            Work::Unknown | Work::Finished => f.write_str("; the request may have been applied"),
         }
-        Ok(())
     }
 }
 

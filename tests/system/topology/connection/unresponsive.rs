@@ -17,7 +17,7 @@ fn assert_error(error: &Error, kind: ErrorKind, phase: Phase, address: &str, min
     assert!(error.elapsed().unwrap() >= min_elapsed && error.elapsed().unwrap() < SOON, "{error}");
     let message = error.to_string();
     assert!(message.contains(address), "{message}");
-    assert_eq!(message.contains("may have been applied"), error.may_have_changed_server(), "{message}");
+    assert_eq!(message.contains("no work has started"), error.may_have_changed_server(), "{message}");
 }
 
 #[tokio::test]

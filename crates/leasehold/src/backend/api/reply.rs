@@ -6,7 +6,7 @@ use super::error::BackendError;
 use super::request::Ticket;
 use crate::base::{Kind, OwnerId, ServerTime};
 use crate::lease::Stamp;
-use crate::types::Busy;
+use crate::types::{Busy, ClientHolder};
 
 /// The reply to a request that can change a lock.
 #[derive(Debug, Clone)]
@@ -48,6 +48,8 @@ pub(crate) enum AcquireReply {
         /// When the time limit of a latch ends.
         opens_at: Option<ServerTime>,
         contention: Busy,
+        /// Set if a shared primitive has several holds, and the server has read them.
+        holds: Option<Box<HoldSummary>>,
     },
     /// The lock is held, and the request does not wait.
     Busy(Busy),
@@ -56,6 +58,14 @@ pub(crate) enum AcquireReply {
     /// The owner has a tombstone, so it can never hold the lock. At a barrier, the server no longer knows whether the
     /// owner has passed. At a latch, the latch has vanished without opening.
     OwnerEnded,
+}
+
+/// Describes the holds of a shared primitive. It changes when a hold begins or ends, but not with a renewal.
+#[derive(Debug, Clone)]
+pub(crate) struct HoldSummary {
+    pub(crate) count: usize,
+    pub(crate) newest_token: u64,
+    pub(crate) oldest: ClientHolder,
 }
 
 #[derive(Debug, Clone)]

@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::link::Link;
 use super::numbers::Numbers;
-use crate::backend::api::{BackendError, Found, Ownership, Result, Share, Ticket};
+use crate::backend::api::{BackendError, Found, HoldSummary, Ownership, Result, Share, Ticket};
 use crate::base::{Kind, Moment, OwnerId, ServerTime};
 use crate::types::{Busy, ClientHolder, Holder, Remaining, SeenHold};
 
@@ -298,6 +298,13 @@ impl Entry {
             _ => (Moment::NEVER, None),
         };
         Busy::new(Remaining::For(if end == Moment::NEVER { otherwise } else { end.since(now) }), holder)
+    }
+
+    /// Returns `None` unless there are several holds.
+    pub(super) fn hold_summary(&self, now: Moment) -> Option<HoldSummary> {
+        let oldest = self.holds.iter().min_by_key(|hold| hold.token).filter(|_| self.holds.len() > 1)?;
+        let newest_token = self.holds.iter().map(|hold| hold.token).max()?;
+        Some(HoldSummary { count: self.holds.len(), newest_token, oldest: oldest.holder(now) })
     }
 
     /// Describes what blocks a request for `share` that has left `position` in the queue, unless it could proceed now.

@@ -99,6 +99,7 @@ pub(super) fn acquire(
         subscribers: Some(1),
         opens_at: limit.map(|end| ServerTime(end.as_micros())),
         contention: busy(entry, shared),
+        holds: entry.hold_summary(shared.now).map(Box::new),
     })
 }
 

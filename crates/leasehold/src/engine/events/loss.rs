@@ -69,7 +69,7 @@ pub(crate) fn report(context: &Context, record: &Record, reason: LostReason, los
     // A leader normally leads until its client is closed, or until it steps down.
     let is_end_of_term = record.is_leadership() && (is_closed || reason == LostReason::SteppedDown);
     if is_end_of_term {
-        info!(lock, owner = %record.owner, token = record.sequence(), ?held_for, %reason, "lock lost");
+        info!(lock, token = record.sequence(), ?held_for, %reason, "the term as the leader has ended");
     } else {
         warn!(lock, owner = %record.owner, token = record.sequence(), ?held_for, %reason, "lock lost");
     }

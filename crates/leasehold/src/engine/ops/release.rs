@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tracing::{debug, trace, warn};
+use tracing::{debug, info, trace, warn};
 
 use super::retry::retry;
 use crate::backend::api::{BackendError, ReleaseReply, Reply};
@@ -258,10 +258,24 @@ impl Drop for ReleaseGuard<'_> {
                 ..ReleaseJob::for_hold(record, end)
             });
         }
+        if record.is_leadership() {
+            // After the release, which a blocked writer must not delay. This is a destructor, and a subscriber may panic.
+            panic::contain("drop", || report_resignation(context, record));
+        }
         // This comes after `queue_release`. Otherwise the count could reach zero in between, and `close` would stop the
         // cleanup task before it has the job.
         context.cleanup.release_finished();
     }
+}
+
+fn report_resignation(context: &Context, record: &Record) {
+    let held_for = context.now().since(record.acquired_at);
+    info!(
+        lock = record.keys.name(),
+        token = record.sequence(),
+        ?held_for,
+        "the term as the leader has ended"
+    );
 }
 
 #[cfg(test)]

@@ -125,7 +125,8 @@ pub(crate) async fn slot_request_while_held(
         dead_server::back_off(context, keys, attempt).await;
         attempt = attempt.saturating_add(1);
     };
-    Err(context.annotate(error.with_may_have_run(may_have_run), &record.keys, phase(op), started))
+    let error = context.annotate(error.with_may_have_run(may_have_run), &record.keys, phase(op), started);
+    Err(if matches!(op, SlotOp::Start { .. }) { error.before_work() } else { error })
 }
 
 /// Returns the phase that the errors of `op` report. `Start` counts as an inspection, because it checks whether the

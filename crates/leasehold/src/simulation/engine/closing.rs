@@ -106,7 +106,10 @@ fn close_with_holds_and_waiters_logs_no_error_and_leaves_no_task() {
 #[test]
 fn close_warns_of_a_lost_hold_unless_it_is_a_leadership() {
     Rig::run(async |rig| {
-        let logged = || ["INFO  lock lost", "WARN  lock lost"].map(|text| Trace::current().count(text));
+        let logged = || {
+            ["INFO  the term as the leader has ended", "WARN  lock lost"]
+                .map(|text| Trace::current().count(text))
+        };
         let election = |name| rig.client.election(name).unwrap();
         let overdue = election("overdue").max_hold(SECOND).unwrap().campaign("me").await.unwrap();
         overdue.lost().await;

@@ -6,7 +6,7 @@ use fred::bytes_utils::Str;
 use fred::types::Value;
 use percent_encoding::percent_decode_str;
 
-use crate::backend::api::{BackendError, Found, Ownership, Result, ServerTime};
+use crate::backend::api::{BackendError, Found, HoldSummary, Ownership, Result, ServerTime};
 use crate::types::ClientHolder;
 use crate::types::{Busy, Holder, Remaining, SeenHold};
 
@@ -80,16 +80,30 @@ impl Fields {
     /// Reads `HOLDER`, the results of `describe_holder` in `lib/record.lua`: `state owner metadata who`.
     fn holder(&mut self, at: ServerTime) -> Result<Option<Holder>> {
         let state = self.string()?;
-        let owner = self.string()?;
-        let metadata = self.string()?;
-        let holder_info = self.string()?;
-        let client = client_holder(&owner, &metadata, &holder_info, at);
+        let client = self.client_holder(at)?;
         Ok(match &*state {
             "" => None,
             "ours" => Some(Holder::Client(client)),
             "resting" => Some(Holder::Resting(client)),
             "several" => Some(Holder::Several),
             kind => Some(Holder::Foreign { kind: kind.to_owned() }),
+        })
+    }
+
+    /// Reads `owner metadata who`.
+    fn client_holder(&mut self, at: ServerTime) -> Result<ClientHolder> {
+        let owner = self.string()?;
+        let metadata = self.string()?;
+        let holder_info = self.string()?;
+        Ok(client_holder(&owner, &metadata, &holder_info, at))
+    }
+
+    /// Reads `count newest_token owner metadata who`.
+    pub(super) fn hold_summary(&mut self, at: ServerTime) -> Result<HoldSummary> {
+        Ok(HoldSummary {
+            count: self.number()?,
+            newest_token: self.number()?,
+            oldest: self.client_holder(at)?,
         })
     }
 

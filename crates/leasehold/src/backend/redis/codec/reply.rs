@@ -34,7 +34,7 @@ const HAND_OVER_INCOMPLETE: i64 = -1;
 /// free        HEADER ticket
 /// held        HEADER token remaining unclaimed [number]
 /// busy | full HEADER remaining HOLDER
-/// queued      HEADER remaining HOLDER ticket rank missing subscribers [latch_ttl]
+/// queued      HEADER remaining HOLDER ticket rank missing subscribers [latch_ttl | count newest_token owner metadata who]
 /// ```
 pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<AcquireReply>> {
     if !value.is_array() {
@@ -73,6 +73,12 @@ pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<Acqui
                         _ => None,
                     },
                     contention,
+                    holds: match request.keys.kind() {
+                        Kind::RwLock | Kind::Semaphore | Kind::NumberedPermits if fields.len() > 0 => {
+                            Some(Box::new(fields.hold_summary(at)?))
+                        }
+                        _ => None,
+                    },
                 },
             }
         }

@@ -1,15 +1,16 @@
-//! Logs that one hold has blocked a call for a minute. `state/waitlist/long_wait` decides when.
+//! Logs that the same holds have blocked a call for a minute. `state/waitlist/long_wait` decides when.
 
 use tracing::warn;
 
 use super::acquisition::Acquisition;
-use crate::base::OwnerId;
+use crate::backend::api::HoldSummary;
+use crate::base::{Kind, OwnerId};
 use crate::engine::state::Table;
-use crate::types::{Busy, Holder};
+use crate::engine::state::waitlist::Blocker;
 
 /// A warning that a call must log, after it has unlocked the table.
 #[must_use]
-pub(super) struct LongWait(Busy);
+pub(super) struct LongWait(Blocker);
 
 impl LongWait {
     pub(super) fn take(acquisition: &Acquisition<'_>, table: &mut Table) -> Option<Self> {
@@ -19,18 +20,21 @@ impl LongWait {
     }
 
     pub(super) fn log(self, acquisition: &Acquisition<'_>) {
-        let Self(busy) = self;
-        let holder = busy.holder().and_then(Holder::client);
-        let owner = holder.and_then(|holder| holder.owner().parse::<OwnerId>().ok());
-        let advice = if owner.is_some_and(|owner| owner.client == acquisition.owner.client) {
-            "; the holder is this client, so if its work awaits this call, use `Held::scope`"
-        } else {
-            ""
+        let is_exclusive = acquisition.spec.keys.kind() == Kind::Lock;
+        let is_own = |owner: OwnerId| owner.client == acquisition.owner.client;
+        let cause = match self.0 {
+            Blocker::One(busy) if is_exclusive && busy.holder_id().is_some_and(is_own) => format!(
+                "holder: the lock is {busy}; the holder is this client, so if its work awaits this call, use `Held::scope`"
+            ),
+            Blocker::One(busy) => format!("holder: the lock is {busy}"),
+            Blocker::Several(HoldSummary { count, oldest, .. }) => {
+                format!("{count} holds: the oldest is held by {oldest}")
+            }
         };
         warn!(
             target: "leasehold::long_wait",
             lock = acquisition.spec.keys.name(),
-            "a call has waited over a minute for the same holder: the lock is {busy}{advice}"
+            "a call has waited over a minute for the same {cause}"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Decides when a waiter warns that one hold has blocked it for a minute.
+//! Decides when a waiter warns that the same holds have blocked it for a minute.
 //!
 //! The replies to the rechecks name the holder, so this needs no request or timer of its own. The background thread reads
 //! those replies, but must not log the warning, because a blocked writer would stop the renewals. It therefore stores the
@@ -8,8 +8,8 @@ use std::collections::VecDeque;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
-use crate::base::{Kind, Moment};
-use crate::engine::state::sighting::Sighting;
+use crate::backend::api::HoldSummary;
+use crate::base::Moment;
 use crate::types::{Busy, Holder};
 
 const WARN_AFTER: Duration = Duration::from_secs(60);
@@ -17,15 +17,33 @@ const WARN_AFTER: Duration = Duration::from_secs(60);
 /// The capacity of [`ReportedHolds`].
 const MAX_REPORTED: usize = 256;
 
-/// A hash of a holder's owner ID, which keeps an awaited lock small. A collision only adds or omits a warning.
+/// What has blocked a call for a minute.
+#[derive(Clone)]
+pub(crate) enum Blocker {
+    One(Busy),
+    Several(HoldSummary),
+}
+
+impl Blocker {
+    pub(super) fn new(busy: &Busy, holds: Option<&HoldSummary>) -> Self {
+        holds.map_or_else(|| Self::One(busy.clone()), |holds| Self::Several(holds.clone()))
+    }
+}
+
+/// A hash that identifies a hold, or all holds of a shared primitive together. It keeps an awaited lock small. A collision
+/// only adds or omits a warning.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct HoldId(u32);
 
 impl HoldId {
-    /// Returns `None` unless a client of this library holds an exclusive lock.
-    pub(super) fn of(kind: Kind, busy: &Busy) -> Option<Self> {
-        let holder = busy.holder().and_then(Holder::client).filter(|_| kind == Kind::Lock)?;
-        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(holder.owner());
+    /// Returns `None` unless the reply names a client of this library.
+    pub(super) fn of(busy: &Busy, holds: Option<&HoldSummary>) -> Option<Self> {
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        let hash = match holds {
+            // `busy` names the hold that expires first, which changes with the renewals.
+            Some(holds) => hasher.hash_one((holds.oldest.owner(), holds.newest_token, holds.count)),
+            None => hasher.hash_one(busy.holder().and_then(Holder::client)?.owner()),
+        };
         Some(Self((hash >> 32) as u32))
     }
 }
@@ -37,8 +55,8 @@ pub(super) enum BlockingHold {
     Unknown,
     /// Every reply since this time has shown the hold.
     Seen(HoldId, Moment),
-    /// A caller has been woken to warn of the hold.
-    Due(HoldId, Box<Sighting>),
+    /// A caller has been woken to warn of the hold, which a request that was sent at this time has shown.
+    Due(HoldId, Box<(Blocker, Moment)>),
     Reported(HoldId),
 }
 
@@ -60,9 +78,10 @@ impl BlockingHold {
 
     /// Returns the warning that is due for a call that has begun at `started`. Other calls may have seen the hold long
     /// before that.
-    pub(super) fn due_for(&self, started: Moment) -> Option<(HoldId, &Busy)> {
+    pub(super) fn due_for(&self, started: Moment) -> Option<(HoldId, &Blocker)> {
         let Self::Due(hold, sighting) = self else { return None };
-        (sighting.at.since(started) >= WARN_AFTER).then_some((*hold, &sighting.busy))
+        let (blocker, sent) = &**sighting;
+        (sent.since(started) >= WARN_AFTER).then_some((*hold, blocker))
     }
 }
 

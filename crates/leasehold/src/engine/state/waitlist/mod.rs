@@ -15,6 +15,7 @@ mod tests;
 mod transitions;
 mod vacated;
 
+pub(crate) use long_wait::Blocker;
 pub(crate) use pending::{Failure, FullLease, PendingAcquire, Purpose, RequestEnd, Stage, WaitEnd, Win};
 pub(crate) use recheck::{Conditions, FIRST_WAITER_DELAY, MAX_INTERVAL, MIN_INTERVAL};
 pub(crate) use request::{Request, foreign_data_error};

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::awaited::{AwaitedLock, AwaitedLocks, position};
 use super::callers::Callers;
-use super::long_wait::{BlockingHold, HoldId, ReportedHolds};
+use super::long_wait::{Blocker, BlockingHold, HoldId, ReportedHolds};
 use super::pending::{
     Failure, FullLease, Joined, PendingAcquire, Purpose, RequestEnd, ServerResidue, Stage, WaitEnd, Win,
 };
@@ -395,10 +395,10 @@ impl Waitlist {
 impl Waitlist {
     /// Records the holder in a reply. If a warning is due, returns the waker of a caller that can log it.
     fn observe_holder(&mut self, request: &Request, reply: &AcquireReply, now: Moment) -> Option<Waker> {
-        let AcquireReply::Queued { contention, .. } = reply else { return None };
-        let keys = &request.spec.keys;
-        let lock = self.locks.get_mut(keys)?;
-        let hold = lock.blocking_hold.observe(HoldId::of(keys.kind(), contention), now)?;
+        let AcquireReply::Queued { contention, holds, .. } = reply else { return None };
+        let holds = holds.as_deref();
+        let lock = self.locks.get_mut(&request.spec.keys)?;
+        let hold = lock.blocking_hold.observe(HoldId::of(contention, holds), now)?;
         // The first waiter sends the rechecks. A search after each new call's reply would take quadratic time.
         let is_first = lock.waiting().next() == Some(request.owner.count);
         if !is_first || self.reported_holds.contains(hold) {
@@ -409,7 +409,7 @@ impl Waitlist {
             let pending = self.owners.get_mut(&owner).filter(|pending| pending.warns_of_long_wait)?;
             pending.waker.take()
         })?;
-        let sighting = Sighting { busy: contention.clone(), at: request.first_sent };
+        let sighting = (Blocker::new(contention, holds), request.first_sent);
         lock.blocking_hold = BlockingHold::Due(hold, Box::new(sighting));
         Some(waker)
     }
@@ -422,15 +422,15 @@ impl Waitlist {
         owner: u64,
         started: Moment,
         may_warn: impl FnOnce() -> bool,
-    ) -> Option<Busy> {
+    ) -> Option<Blocker> {
         let pending =
             self.owners.get(&owner).filter(|pending| pending.warns_of_long_wait && pending.is_waiting())?;
         let lock = self.locks.get_mut(&pending.spec.keys)?;
-        let (hold, busy) = lock.blocking_hold.due_for(started).filter(|_| may_warn())?;
-        let busy = busy.clone();
+        let (hold, blocker) = lock.blocking_hold.due_for(started).filter(|_| may_warn())?;
+        let blocker = blocker.clone();
         lock.blocking_hold = BlockingHold::Reported(hold);
         self.reported_holds.insert(hold);
-        Some(busy)
+        Some(blocker)
     }
 }
 

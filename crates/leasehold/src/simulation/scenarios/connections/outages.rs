@@ -10,7 +10,9 @@ fn assert_timed_out<T>(result: Result<T, Error>, phase: Phase) -> Error {
     let error = assert_fails(result, TimedOut, ADDRESS);
     assert_eq!((error.phase(), error.address()), (Some(phase), Some(ADDRESS)));
     assert!((MOMENT..SECOND).contains(&error.elapsed().unwrap()), "{error:?}");
-    assert_eq!(error.to_string().contains("may have been applied"), error.may_have_changed_server());
+    let is_acquisition = matches!(phase, Phase::Subscribe | Phase::Acquire | Phase::Wait);
+    let outcome = if is_acquisition { "no work has started" } else { "may have been applied" };
+    assert_eq!(error.to_string().contains(outcome), error.may_have_changed_server());
     error
 }
 

@@ -46,7 +46,7 @@ fn timed_out_acquire_is_undone() {
             rig.plan("acquire", repeat(DelayReply(LEASE)));
             let error = rig.lock.max_wait(limit).acquire().await.unwrap_err();
             assert_eq!((error.kind(), error.may_have_changed_server()), (ErrorKind::TimedOut, true));
-            assert!(error.to_string().contains("may have been applied"), "{error}");
+            assert!(error.to_string().ends_with("; no work has started under this lock"), "{error}");
             lose_requests_for(&rig, SECOND * 10).await;
             assert!(rig.exists("a"));
             // The cleanup keeps repeating, and must not touch the next hold.

@@ -1,13 +1,13 @@
-//! The warning about a call that one hold has blocked for a minute.
+//! The warning about a call that the same holds have blocked for a minute.
 
 use std::pin::pin;
 
 use futures_util::future::join;
 
 use super::*;
-use crate::AnyClient;
 use crate::simulation::scenarios::scene::{Peer, Scene};
 use crate::simulation::world::Trace;
+use crate::{AnyClient, Client};
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// A minute, and the longest time until the next recheck.
@@ -33,6 +33,12 @@ fn behind_a_holder(test: impl AsyncFn(Lock)) {
         let _guard = hold(&lock_of(&holder.any)).await;
         test(lock_of(&waiter.any)).await;
     });
+}
+
+fn with_each_backend(test: impl AsyncFn(Client)) {
+    Scene::run(Layout::Standalone, async |scene| test(peer(&scene).await.client().clone()).await);
+    #[cfg(feature = "memory")]
+    Scene::run(Layout::Standalone, async |_| test(crate::memory::Store::new().client()).await);
 }
 
 /// Polls a call that must not end for `time`.
@@ -136,17 +142,75 @@ fn a_long_wait_does_not_use_up_the_warning_about_a_tasks_own_lock() {
 }
 
 #[test]
-fn only_this_librarys_holder_of_an_exclusive_lock_is_reported() {
+fn only_a_holder_of_this_library_is_reported() {
     Rig::run(async |rig| {
         let lock = |name| rig.client.lock(name).unwrap();
         rig.admin(&["SET", "a", "another library", "PX", "600000"]);
         let reserved = lock("reserved").min_hold(MINUTE * 10).unwrap();
         release(hold(&reserved).await).await;
-        let writer = shared(&lock("writer"), Share::WRITER);
-        let permit = permits(&lock("permit"), 1, 1);
-        let _guards = (hold(&writer).await, hold(&permit).await);
-        let calls = [&rig.lock, &reserved, &writer, &permit].map(|lock| rig.spawn(lock));
+        let calls = [&rig.lock, &reserved].map(|lock| rig.spawn(lock));
         blocked_for(DUE, futures_util::future::select_all(calls)).await;
+        assert_eq!(warnings(), 0);
+    });
+}
+
+/// Returns handles that compete for `size` holds of each kind of shared primitive: for the holders, and for a waiter.
+fn shared_handles(client: &Client, size: u64) -> [(Lock, Lock); 3] {
+    let lock = |name| client.lock(name).unwrap();
+    let permit = permits(&lock("permit"), 1, size);
+    let number = permits(&lock("number"), 1, size)
+        .with(|spec| spec.keys = spec.keys.clone().of_kind(Kind::NumberedPermits));
+    let reader = shared(&lock("rw"), Share::READER);
+    [(permit.clone(), permit), (number.clone(), number), (reader, shared(&lock("rw"), Share::WRITER))]
+}
+
+#[test]
+fn a_call_for_a_share_names_the_oldest_of_the_holds_that_block_it() {
+    with_each_backend(async |client| {
+        for (size, text) in
+            [(1, "holder: the lock is held by oldest ("), (3, "3 holds: the oldest is held by oldest (")]
+        {
+            for (holder, waiter) in shared_handles(&client, size) {
+                let before = (warnings(), Trace::current().count(text));
+                let mut guards = vec![hold(&holder.clone().label("oldest").unwrap()).await];
+                for _ in 1..size {
+                    // The holds are renewed at different times, so they take turns to expire first.
+                    sleep(SECOND * 3).await;
+                    guards.push(hold(&holder).await);
+                }
+                blocked_for(MINUTE * 2, waiter.acquire()).await;
+                assert_eq!(
+                    (warnings(), Trace::current().count(text)),
+                    (before.0 + 1, before.1 + 1),
+                    "{holder:?}"
+                );
+                join_all(guards.into_iter().map(release)).await;
+            }
+        }
+    });
+}
+
+#[test]
+fn a_reader_warns_of_the_writer_that_blocks_it() {
+    Rig::run(async |rig| {
+        let _writer = hold(&shared(&rig.lock, Share::WRITER)).await;
+        blocked_for(DUE, shared(&rig.lock, Share::READER).acquire()).await;
+        assert_eq!(warnings(), 1);
+    });
+}
+
+#[test]
+fn a_long_queue_for_a_busy_semaphore_causes_no_warning_even_beside_a_long_hold() {
+    with_each_backend(async |client| {
+        let permit = permits(&client.lock("a").unwrap(), 1, 3);
+        let _long = hold(&permit).await;
+        let started = Instant::now();
+        let work = async || {
+            let _guard = permit.acquire().await.unwrap();
+            sleep(SECOND * 20).await;
+        };
+        join_all((0..20).map(|_| work())).await;
+        assert!(started.elapsed() > MINUTE * 3);
         assert_eq!(warnings(), 0);
     });
 }

@@ -71,6 +71,22 @@ local function admit(ctx, request, record, grants)
   return failure or {'held', ctx.now, more, grants, token, request.lease, unclaimed, record.number}
 end
 
+-- Appends `count newest_token owner metadata who` to `reply`. The last three describe the oldest of `holds`.
+local function append_hold_summary(reply, holds)
+  local oldest, newest = holds[1], holds[1]
+  for i = 2, #holds do
+    local token = tonumber(holds[i].token)
+    if token < tonumber(oldest.token) then
+      oldest = holds[i]
+    elseif token > tonumber(newest.token) then
+      newest = holds[i]
+    end
+  end
+  for _, field in ipairs({#holds, newest.token, oldest.owner, hold_metadata(oldest), oldest.who}) do
+    reply[#reply + 1] = field
+  end
+end
+
 -- Returns the reply for a caller that the hand-over `outcome` has not served. `refusal` is its tag if the caller does
 -- not wait.
 local function unserved_reply(ctx, request, record, stored, outcome, holds, grants, ticket, refusal)
@@ -94,6 +110,9 @@ local function unserved_reply(ctx, request, record, stored, outcome, holds, gran
       {'queued', ctx.now, more, grants, remaining, state, holder, metadata, who, ticket, rank, missing, subscribers}
     if ctx.kind == 'l' and not has_latch_ended(record, tonumber(ticket)) then
       reply[#reply + 1] = redis.call('PTTL', ctx.name)
+    elseif #holds > 1 then
+      --@include append_hold_summary
+      append_hold_summary(reply, holds)
     end
     return outcome.failure or reply
   elseif not outcome.failure then

@@ -19,6 +19,8 @@
 --   `void` is also the reply to a barrier party that may have passed so long ago that its mark has expired, and to a
 --   waiter whose latch has vanished without opening.
 --   At a closed latch, `queued` ends with the ms until the time limit ends, or -1.
+--   If the script has read several holds, `queued` ends with their count, the newest token, and the owner, metadata and
+--   description of the oldest hold.
 -- First write
 --   As in lock/acquire.lua, unless the script first purges expired holds or reads a mailbox.
 local owner, lease, fence_ttl, who, _, kind, share, capacity = unpack(ARGV)

@@ -88,6 +88,7 @@ impl Client {
             subscribers: None,
             opens_at: None,
             contention,
+            holds: None,
         };
         let reply = Reply::new(ServerTime(1), body);
         self.apply(|waitlist, conditions| waitlist.on_reply(request, Ok(&reply), conditions).0);
