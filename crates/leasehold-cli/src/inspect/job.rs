@@ -9,6 +9,9 @@ use super::holder::{describe, millis};
 use super::success::Success;
 use crate::text::{format_duration, timestamp};
 
+/// The age from which a holder without an attempt is shown. An ordinary run is such a holder for a moment.
+const MIN_BLOCKING_AGE: Duration = Duration::from_secs(10);
+
 /// The JSON output for a job.
 #[derive(Serialize)]
 #[allow(clippy::struct_excessive_bools, reason = "the states are independent")]
@@ -126,7 +129,7 @@ impl<'a> Job<'a> {
             overdue: status.is_some_and(|job| job.is_overdue_after(grace)),
             handed_over: status.is_some_and(JobStatus::is_handed_over),
             paused: status.is_some_and(|job| job.pause().is_some()),
-            held: status.is_some_and(|job| job.holder_without_attempt().is_some()),
+            held: status.is_some_and(|job| blocking_holder(job).is_some()),
             retry_due: status.is_some_and(JobStatus::is_retry_due),
             lost_runs: status.map(JobStatus::lost_runs),
             created: status.and_then(JobStatus::created_at).map(timestamp),
@@ -139,7 +142,7 @@ impl<'a> Job<'a> {
             last_pause: status.and_then(JobStatus::last_pause).map(Pause::new),
             next_occurrence: status.and_then(JobStatus::next_occurrence).map(timestamp),
             current_attempt: status.and_then(JobStatus::running).map(Attempt::new),
-            holder_without_attempt: status.and_then(JobStatus::holder_without_attempt).map(Holder::new),
+            holder_without_attempt: status.and_then(blocking_holder).map(Holder::new),
             last_success: status.and_then(JobStatus::last_success).map(Success::new),
             last_failure: status.and_then(last_failure).map(failure),
             last_hand_over: status.and_then(last_hand_over).map(hand_over),
@@ -184,6 +187,10 @@ impl<'a> Holder<'a> {
     }
 }
 
+fn blocking_holder(job: &JobStatus) -> Option<&ClientHolder> {
+    job.holder_without_attempt().filter(|holder| holder.held_for().is_none_or(|age| age >= MIN_BLOCKING_AGE))
+}
+
 /// Returns the job's latest failure. A hand-over counts as one only while it makes the job failed.
 pub(super) fn last_failure(job: &JobStatus) -> Option<&FailedAttempt> {
     job.last_failure().filter(|failure| job.is_failed() || !failure.is_handed_over())
@@ -203,7 +210,7 @@ fn states(status: Option<&JobStatus>, grace: Duration) -> Vec<&'static str> {
         (job.is_handed_over(), "handed over"),
         (job.pause().is_some(), "paused"),
         // This is last, because `state_cell` continues it with the holder.
-        (job.holder_without_attempt().is_some(), "held"),
+        (blocking_holder(job).is_some(), "held"),
     ];
     let states: Vec<_> = states.into_iter().filter_map(|(applies, state)| applies.then_some(state)).collect();
     if states.is_empty() { vec!["ok"] } else { states }
@@ -228,7 +235,7 @@ pub(super) fn cells(name: &str, status: Option<&JobStatus>, grace: Duration) -> 
 /// Returns a text such as `overdue, held by process 4121 on app-7 for 3 h 12 m`.
 fn state_cell(status: Option<&JobStatus>, grace: Duration) -> String {
     let states = states(status, grace).join(", ");
-    let Some(holder) = status.and_then(JobStatus::holder_without_attempt) else { return states };
+    let Some(holder) = status.and_then(blocking_holder) else { return states };
     let age = holder.held_for().map(|age| format!(" for {}", format_duration(age)));
     format!("{states} by {}{}", who(holder), age.unwrap_or_default())
 }

@@ -28,6 +28,9 @@ async fn jobs_shows_a_holder_without_an_attempt_and_its_age() {
     calendar.set("2027-03-01T23:00:00Z").await;
     let holder = calendar.hang(&["--label=rerun"]).await;
     let process = holder.id().unwrap();
+    calendar.set("2027-03-01T23:00:00Z").await;
+    assert_eq!(calendar.job("report").await["state"], "ok", "the holder may be about to start an attempt");
+    calendar.set("2027-03-01T23:30:00Z").await;
     assert_eq!(calendar.job("report").await["state"], "held");
     assert_eq!(table().await.code, Some(0), "the job is not due yet");
 

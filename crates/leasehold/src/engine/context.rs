@@ -266,6 +266,10 @@ impl Context {
 
     /// Records a call that has ended without a hold. This can log, so neither the table nor a crowd may be locked.
     pub(super) fn note_unserved(&self, call: UnservedCall<'_>) {
+        // A shutdown ends all waiting calls, which says nothing about the load.
+        if self.is_closing() {
+            return;
+        }
         if call.unserved.is_dropped() {
             self.release_delays.lock().note_dropped_wait(&call.spec.keys, self.now());
         }

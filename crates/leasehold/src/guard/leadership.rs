@@ -47,10 +47,11 @@ impl Leadership {
     /// Publishes `value`, and starts the task that checks it once per `lease`.
     pub(crate) async fn begin(guard: Guard, value: &str, lease: Duration) -> Result<Self, Error> {
         guard.record.mark_leadership();
+        // Logged first, because the end of the term is logged even if publishing fails.
+        info!(lock = guard.record.keys.name(), token = guard.record.sequence(), "elected as the leader");
         engine::proclaim(&guard.driver.context, &guard.record, value).await?;
         let shared = Arc::new(tokio::sync::Mutex::new(value.to_owned()));
         guard.driver.keep_leader_value(guard.record.clone(), shared.clone(), lease);
-        info!(lock = guard.record.keys.name(), token = guard.record.sequence(), "elected as the leader");
         Ok(Self { guard, value: Published { text: value.to_owned(), shared } })
     }
 

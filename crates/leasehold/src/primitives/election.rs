@@ -312,7 +312,12 @@ fn log_standby_once() -> impl Fn(&Busy) {
     let has_logged = AtomicBool::new(false);
     move |busy| {
         if busy.holder().is_some() && !has_logged.swap(true, Relaxed) {
-            tracing::info!(lock = busy.lock(), "waiting as a standby: the election is {busy}");
+            let state = busy.to_string();
+            tracing::info!(
+                lock = busy.lock(),
+                "waiting as a standby: the election is {}",
+                state.escape_debug()
+            );
         }
     }
 }

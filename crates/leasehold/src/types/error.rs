@@ -137,7 +137,6 @@ struct Inner {
     work: Work,
 }
 
-/// The cause of an error, in a form that a program can inspect.
 /// How far the work under the lock has got.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Work {
@@ -146,6 +145,7 @@ enum Work {
     Finished,
 }
 
+/// The cause of an error, in a form that a program can inspect.
 #[derive(Debug, Clone)]
 pub(crate) enum Detail {
     Lost(LostReason),

@@ -16,6 +16,20 @@ fn close_ends_all_tasks() {
 }
 
 #[test]
+fn the_waits_that_close_ends_do_not_make_a_lock_hot() {
+    Rig::run(async |rig| {
+        let guard = rig.hold("a", LEASE).await;
+        let waiters: Vec<_> = (0..100).map(|_| rig.spawn(&rig.lock)).collect();
+        sleep(SECOND).await;
+        // The lock then passes through the waiters as they leave.
+        drop(guard);
+        rig.client.close_within(LEASE).await;
+        futures_util::future::join_all(waiters).await;
+        assert_eq!(Trace::current().count("WARN"), 0);
+    });
+}
+
+#[test]
 fn close_keeps_its_time_limit_if_the_server_is_silent() {
     Rig::run(async |rig| {
         let mut guards = Vec::new();

@@ -115,7 +115,7 @@ impl Steps {
             if held.record.stop().operator_reason().is_some() {
                 return Ending::SawOperator;
             }
-            assert!(self.process.is_closing(), "nobody has asked {held:?} to stop");
+            assert!(self.process.is_closing(), "no client has asked {held:?} to stop");
             return Ending::SawClosing;
         }
         operation.work_for(duration).await;

@@ -34,7 +34,7 @@ impl LongWait {
         warn!(
             target: "leasehold::long_wait",
             lock = acquisition.spec.keys.name(),
-            "a call has waited over a minute for the same {cause}"
+            "a call has waited over a minute for the same {}", cause.escape_debug()
         );
     }
 }
