@@ -121,6 +121,22 @@ const MAX_NAME_BYTES: usize = 1024;
 /// | between the claim and the commit | Both may be lost. The commit fails, so nothing depends on it. |
 /// | after reads only | The claim may be lost, and the previous holder can write again. The next transaction gets `NoClaim`. |
 ///
+/// # Old marks
+///
+/// The fence [prunes](Self::prune) the marks of the names nested in its scope once their tokens are 400 days old. Stale
+/// tokens are still rejected. So is the token of a hold that has lasted that long, unless its lock has the scope's own
+/// name or is named in [`never_prune`](Self::never_prune).
+///
+/// - About one token in a thousand starts a prune in the background, when `begin`, `begin_all`, `begin_within` or `claim`
+///   accepts it. The token must be clock-based and less than a day old. [`check`](Self::check) has no pool, and starts none.
+/// - A process starts at most one prune a day for each pool, table and scope.
+/// - The prune borrows one of the pool's connections for each batch of at most 5,000 marks, and pauses after it. In SQLite,
+///   it takes the write lock only to delete, and does not wait for that lock.
+/// - It stops when the pool is closed or the program exits, and the next one starts over. A program that exits right
+///   after its work, or that runs its tokio runtime only during calls of `block_on`, should call `prune` itself.
+/// - If it fails, for example without the `DELETE` privilege, the fence keeps working. It logs a warning, and does not
+///   repeat that for the same pool and error.
+///
 /// # Poolers and autocommit
 ///
 /// `PgBouncer` in transaction mode needs no setting. The fence prepares statements only on a connection where the
@@ -251,7 +267,11 @@ impl<DB: Dialect> SqlFence<DB> {
             claims.push(SqlClaim::new(&self.context, token));
         }
         let connection = pool.acquire().await.map_err(FenceError::Store)?;
-        SqlClaim::begin_on(&claims, pool, connection, None).await
+        let tx = SqlClaim::begin_on(&claims, pool, connection, None).await?;
+        for token in tokens.iter() {
+            self.prune_if_due(pool, token);
+        }
+        Ok(tx)
     }
 
     /// Sets the isolation level of the fence's transactions. The default is the database's own.
@@ -372,6 +392,7 @@ impl<DB: Dialect> SqlFence<DB> {
             // The cache cannot know whether another process has claimed since.
             claim.confirm(pool).await?;
         }
+        self.prune_if_due(pool, token);
         Ok(claim)
     }
 
@@ -387,6 +408,7 @@ impl<DB: Dialect> SqlFence<DB> {
             && !self.context.is_confirmed(token)
             && let Some(tx) = self.begin_with_claim(&request).await.map_err(FenceError::Store)?
         {
+            self.prune_if_due(pool, token);
             return Ok(tx);
         }
         // Use one connection for the claim and the transaction, because the pool spends a round trip on
@@ -395,7 +417,10 @@ impl<DB: Dialect> SqlFence<DB> {
             Some(connection) => connection,
             None => pool.acquire().await.map_err(FenceError::Store)?,
         };
-        SqlClaim::begin_on(&[SqlClaim::new(&self.context, token)], pool, connection, timeout).await
+        let tx =
+            SqlClaim::begin_on(&[SqlClaim::new(&self.context, token)], pool, connection, timeout).await?;
+        self.prune_if_due(pool, token);
+        Ok(tx)
     }
 
     /// Returns `None` if the claim needs a transaction of its own.

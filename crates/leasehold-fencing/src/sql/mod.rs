@@ -16,6 +16,7 @@
 //! `fence_mark` has no `CHECK` constraint, because PostgreSQL would parse it again for every insert.
 
 mod aliases;
+mod background_prune;
 mod blocked;
 mod claim_cache;
 mod context;

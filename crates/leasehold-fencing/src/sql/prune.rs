@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use sqlx::pool::PoolConnection;
-use sqlx::{Error, Pool};
+use sqlx::{Error, Pool, Transaction};
 
 use super::dialect::Dialect;
 use super::fence::SqlFence;
@@ -17,8 +17,18 @@ use super::statement::Statement;
 /// The number of marks deleted in one transaction.
 const BATCH_SIZE: usize = 500;
 
+/// The number of marks examined in one transaction. No index covers the sequence, so without this limit the search for
+/// old marks would keep its connection while it reads the whole scope.
+const SEARCH_SIZE: usize = 5000;
+
+/// The limit for each statement, lock wait and idle period of a background batch in PostgreSQL.
+const BACKGROUND_TIMEOUT: Duration = Duration::from_secs(5);
+
 impl<DB: Dialect> SqlFence<DB> {
     /// Deletes the marks in this fence's scope whose tokens were issued more than `age` ago, and returns their number.
+    ///
+    /// The fence does this [by itself](Self#old-marks) with an age of 400 days. Call it to delete marks sooner, or if
+    /// the fence is used only for [`check`](Self::check).
     ///
     /// It keeps these marks:
     ///
@@ -100,8 +110,9 @@ impl<DB: Dialect> SqlFence<DB> {
     /// Adds `resources` to those whose marks this fence never prunes. Their holders can write however long they hold
     /// the lock.
     ///
-    /// Name the locks that can be held for long. You can also pass the keys of all locks that are held at the moment,
-    /// from the lock client's `list`, to a clone of the fence just before it prunes.
+    /// Name the locks that can be held for long, in every fence whose scope covers them, because each fence also prunes
+    /// [by itself](Self#old-marks). For a call of [`prune`](Self::prune), you can also pass the keys of all locks that are
+    /// held at the moment, from the lock client's `list`, to a clone of the fence.
     ///
     /// # Examples
     ///
@@ -117,30 +128,78 @@ impl<DB: Dialect> SqlFence<DB> {
     }
 
     async fn prune_prefix(&self, pool: &Pool<DB>, age: Duration, prefix: String) -> Result<u64, Error> {
-        // The clock only selects the marks. The floor comes from the marks themselves, so a wrong clock can
-        // neither admit a stale token nor reject a future one.
-        #[expect(clippy::disallowed_methods, reason = "sequences are wall-clock times")]
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let mut batch = Batch {
+        let mut total = 0;
+        let mut next = Some(self.first_batch(age, prefix));
+        while let Some(batch) = next {
+            let count;
+            (count, next) = batch.run(pool, Priority::Normal).await?;
+            total += count;
+        }
+        Ok(total)
+    }
+
+    pub(super) fn first_batch(&self, age: Duration, prefix: String) -> Batch {
+        Batch {
             table: self.context.table.clone(),
             kept: Arc::clone(&self.kept),
-            cutoff: i64::try_from(now.saturating_sub(age).as_micros()).unwrap_or(i64::MAX),
+            // The clock only selects the marks. The floor comes from the marks themselves, so a wrong clock can
+            // neither admit a stale token nor reject a future one.
+            cutoff: i64::try_from(unix_time().saturating_sub(age).as_micros()).unwrap_or(i64::MAX),
             after: prefix.clone(),
             prefix,
-        };
-        let mut total = 0;
-        loop {
-            let delete = FinishOnDrop::new(batch.clone().delete(pool.acquire().await?));
-            let Some((count, last)) = delete.await? else { return Ok(total) };
-            total += count;
-            batch.after = last;
         }
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "sequences are wall-clock times")]
+pub(super) fn unix_time() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
+}
+
+/// Whether a batch waits for other transactions as usual, or gives way to them.
+#[derive(Clone, Copy)]
+pub(super) enum Priority {
+    Normal,
+    Background,
+}
+
+impl Priority {
+    async fn begin<DB: Dialect>(
+        self,
+        connection: PoolConnection<DB>,
+    ) -> Result<Transaction<'static, DB>, Error> {
+        let timeout = match self {
+            Self::Normal => None,
+            // A deferred transaction takes the write lock only if it finds marks to delete. If another one has written
+            // meanwhile or has the lock, it then fails with `SQLITE_BUSY` instead of waiting on a pooled connection.
+            Self::Background if is_sqlite::<DB>() => return Transaction::begin(connection, None).await,
+            Self::Background => Some(BACKGROUND_TIMEOUT),
+        };
+        // At higher levels, MySQL would keep every row locked that the search has visited.
+        DB::begin(connection, Isolation::ReadCommitted, timeout).await
+    }
+}
+
+/// Returns whether a batch failed only because others were using the pool or SQLite's write lock.
+pub(super) fn is_busy<DB: Dialect>(error: &Error) -> bool {
+    const SQLITE_BUSY: u32 = 5;
+    match error {
+        Error::PoolTimedOut => true,
+        Error::Database(error) if is_sqlite::<DB>() => {
+            let extended_code = error.code().and_then(|code| code.parse::<u32>().ok());
+            extended_code.is_some_and(|code| code & 0xff == SQLITE_BUSY)
+        }
+        _ => false,
+    }
+}
+
+fn is_sqlite<DB: Dialect>() -> bool {
+    DB::NAME == "SQLite"
+}
+
 /// The next marks to delete.
 #[derive(Clone)]
-struct Batch {
+pub(super) struct Batch {
     table: MarkTable,
     kept: Arc<HashSet<String>>,
     /// The start of the names, which is a scope and a separator. It is empty for the whole table.
@@ -152,19 +211,34 @@ struct Batch {
 }
 
 impl Batch {
-    /// Deletes the marks, and raises the floors above them in the same transaction. Returns their number and the last
-    /// name visited, or `None` if no old marks are left.
+    /// Deletes the marks in one transaction. Returns their number, and the next batch if names are left.
+    pub(super) async fn run<DB: Dialect>(
+        &self,
+        pool: &Pool<DB>,
+        priority: Priority,
+    ) -> Result<(u64, Option<Self>), Error> {
+        let connection = pool.acquire().await?;
+        let batch = self.clone();
+        FinishOnDrop::new(async move {
+            let mut tx = priority.begin(connection).await?;
+            let search_end = batch.search_end::<DB>(&mut tx).await?;
+            let marks = batch.lock_old_marks::<DB>(&mut tx, search_end.as_deref()).await?;
+            let last_of_full_batch = marks.get(BATCH_SIZE - 1).map(|(resource, _)| resource.clone());
+            let count = batch.delete(tx, marks).await?;
+            Ok((count, last_of_full_batch.or(search_end).map(|after| Self { after, ..batch })))
+        })
+        .await
+    }
+
+    /// Deletes the marks that are not kept, raises the floors above them, and ends the transaction.
     async fn delete<DB: Dialect>(
-        self,
-        connection: PoolConnection<DB>,
-    ) -> Result<Option<(u64, String)>, Error> {
-        // At higher levels, MySQL would keep every row locked that the search has visited.
-        let mut tx = DB::begin(connection, Isolation::ReadCommitted, None).await?;
-        let mut marks = self.lock_old_marks::<DB>(&mut tx).await?;
-        let Some((last, _)) = marks.last().cloned() else { return tx.rollback().await.map(|()| None) };
+        &self,
+        mut tx: Transaction<'static, DB>,
+        mut marks: Vec<(String, i64)>,
+    ) -> Result<u64, Error> {
         marks.retain(|(resource, _)| !self.kept.contains(resource));
         let Some(floor) = marks.iter().map(|(_, sequence)| sequence + 1).max() else {
-            return tx.rollback().await.map(|()| Some((0, last)));
+            return tx.rollback().await.map(|()| 0);
         };
         self.raise_floors::<DB>(&mut tx, floor).await?;
 
@@ -177,22 +251,44 @@ impl Batch {
         delete.push(&format!(") AND seq < {floor}"));
         let count = delete.execute(&mut tx).await?;
         DB::commit(tx).await?;
-        Ok(Some((count, last)))
+        Ok(count)
+    }
+
+    /// Returns the last name that this batch examines, or `None` if it examines all that are left.
+    async fn search_end<DB: Dialect>(
+        &self,
+        connection: &mut DB::Connection,
+    ) -> Result<Option<String>, Error> {
+        let mut select = self.select::<DB>(None)?;
+        select.push(&format!(" ORDER BY resource LIMIT 1 OFFSET {}", SEARCH_SIZE - 1));
+        let last = select.fetch(connection).await?.first().map(DB::decode_resource).transpose()?;
+        Ok(last.map(|(resource, _)| resource))
+    }
+
+    /// Returns a query for the rows that no earlier batch has visited, up to the name `last` if there is one.
+    fn select<DB: Dialect>(&self, last: Option<&str>) -> Result<Statement<DB>, Error> {
+        let mut select = Statement::<DB>::uncached(format!("SELECT resource, seq FROM {}", self.table));
+        select.push_value(" WHERE resource > ", DB::ResourceColumn::from(self.after.clone()))?;
+        // Given two upper bounds, SQLite may end its search of the index at the higher one.
+        if let Some(last) = last {
+            select.push_value(" AND resource <= ", DB::ResourceColumn::from(last.to_owned()))?;
+        } else if let Some(end) = end_of_range(&self.prefix) {
+            select.push_value(" AND resource < ", DB::ResourceColumn::from(end))?;
+        }
+        Ok(select)
     }
 
     async fn lock_old_marks<DB: Dialect>(
         &self,
         connection: &mut DB::Connection,
+        search_end: Option<&str>,
     ) -> Result<Vec<(String, i64)>, Error> {
         let Self { table, cutoff, .. } = self;
-        let mut select = Statement::<DB>::uncached(format!(
-            "SELECT resource, seq FROM {table} WHERE seq >= {MIN_CLOCK_SEQUENCE} AND seq < {cutoff} \
+        let mut select = self.select::<DB>(search_end)?;
+        select.push(&format!(
+            " AND seq >= {MIN_CLOCK_SEQUENCE} AND seq < {cutoff} \
              AND NOT (resource >= '{TABLE_FLOOR}' AND resource < '{FLOORS_END}')"
         ));
-        select.push_value(" AND resource > ", DB::ResourceColumn::from(self.after.clone()))?;
-        if let Some(end) = end_of_range(&self.prefix) {
-            select.push_value(" AND resource < ", DB::ResourceColumn::from(end))?;
-        }
         if let Some(condition) = DB::has_no_other_lock(table) {
             select.push(&format!(" AND {condition}"));
         }

@@ -1,6 +1,7 @@
 //! Tests the SQL fences on PostgreSQL, MariaDB, MySQL and SQLite.
 
 mod autocommit;
+mod background_prune;
 mod claims;
 mod cluster;
 mod commit;

@@ -14,7 +14,7 @@ const DAY: Duration = Duration::from_hours(24);
 
 /// Returns the sequence of a token issued `days` ago.
 #[expect(clippy::disallowed_methods, reason = "sequences are wall-clock times")]
-fn days_ago(days: u32) -> u64 {
+pub(super) fn days_ago(days: u32) -> u64 {
     let time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().checked_sub(days * DAY).unwrap();
     time.as_micros().try_into().unwrap()
 }
@@ -90,7 +90,7 @@ async fn pruned_marks_still_reject_stale_tokens_in_sqlite() {
 }
 
 /// Returns whether the token is accepted, after checking that a new fence and `fence_check` agree.
-async fn accepts<DB: Dialect>(pool: &Pool<DB>, token: &Token) -> bool {
+pub(super) async fn accepts<DB: Dialect>(pool: &Pool<DB>, token: &Token) -> bool {
     let fence = SqlFence::<DB>::new(token.resource());
     let mut tx = pool.begin().await.unwrap();
     let checked = fence.check(&mut tx, token).await;
