@@ -433,7 +433,7 @@ impl<DB: Dialect> SqlFence<DB> {
         let Some(tx) = DB::begin_with_claim(request).await? else { return Ok(None) };
         // The claim is not committed yet. If it never is, the next mark check reports it as lost.
         self.context.cache.record(&request.token);
-        Ok(Some(FencedTx::new(tx, SqlClaim::new(&self.context, &request.token), true, Vec::new())))
+        Ok(Some(FencedTx::new(tx, SqlClaim::new(&self.context, &request.token))))
     }
 
     fn validate(&self, token: &Token) -> Result<(), FenceError<Error>> {

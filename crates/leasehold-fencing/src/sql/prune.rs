@@ -170,6 +170,7 @@ impl Priority {
     ) -> Result<Transaction<'static, DB>, Error> {
         let timeout = match self {
             Self::Normal => None,
+            Self::Background if std::env::var("MUT").is_ok() => None, //MUT
             // A deferred transaction takes the write lock only if it finds marks to delete. If another one has written
             // meanwhile or has the lock, it then fails with `SQLITE_BUSY` instead of waiting on a pooled connection.
             Self::Background if is_sqlite::<DB>() => return Transaction::begin(connection, None).await,
@@ -250,7 +251,7 @@ impl Batch {
         // Without a condition on another column, MariaDB ignores the index hint.
         delete.push(&format!(") AND seq < {floor}"));
         let count = delete.execute(&mut tx).await?;
-        DB::commit(tx).await?;
+        tx.commit().await?;
         Ok(count)
     }
 

@@ -1,29 +1,19 @@
 //! Claims and the transactions opened under them. Each leads to the other, so they share a module.
-//!
-//! A [`FencedTx`] cannot stop the statements that follow an early end of its transaction. They run on sqlx's own
-//! connection, which has no hook before a statement, and `deref_mut` can neither fail nor await. These alternatives were
-//! rejected:
-//!
-//! - A session setting, such as `autocommit = 0` or a read-only default, outlives the transaction. sqlx sends only
-//!   `ROLLBACK` for a dropped transaction, so a cancelled task could leave the setting to the connection's next user.
-//!   Behind `PgBouncer`, it would reach other clients.
-//! - An extra level of nesting costs a round trip, and absorbs only the first savepoint that fails.
 
 use std::fmt;
 use std::io;
 use std::marker::PhantomData;
-use std::mem;
 use std::ops::{Deref, DerefMut};
 use std::slice;
 use std::time::{Duration, Instant};
 
 use futures_timer::Delay;
 use sqlx::pool::PoolConnection;
-use sqlx::{Error, Pool, Transaction};
+use sqlx::{Error, Pool};
 
 use super::claim_cache::LostFlag;
 use super::context::FenceContext;
-use super::dialect::{Begun, Dialect, Request};
+use super::dialect::{Begun, Dialect, GuardedTransaction as _, Request};
 use super::finish_on_drop::FinishOnDrop;
 use super::raise::MAX_CONFLICTS;
 use crate::error::FenceError;
@@ -133,11 +123,11 @@ impl<DB: Dialect> SqlClaim<DB> {
                 DB::yield_to_claims(request).await;
             }
             let begin = FinishOnDrop::new(async move { DB::begin_fenced(connection, &owned).await });
-            let Begun { tx, marks, commit_checks } = begin.await.map_err(FenceError::Store)?;
+            let Begun { tx, marks } = begin.await.map_err(FenceError::Store)?;
             match marks {
                 Ok(marks) if marks.iter().all(Option::is_some) => {
                     Self::compare(claims, &marks)?;
-                    return Ok(FencedTx::new(tx, claims[0].clone(), false, commit_checks));
+                    return Ok(FencedTx::new(tx, claims[0].clone()));
                 }
                 Ok(_) => {}
                 // A mark changed after the snapshot was taken.
@@ -263,35 +253,29 @@ impl<DB: Dialect> fmt::Debug for SqlClaim<DB> {
 /// A statement that commits implicitly, such as `CREATE TABLE` in MySQL, also ends the transaction. In every database,
 /// sqlx rolls back the whole transaction if a savepoint's `tx.begin()` fails or is cancelled, as by a timeout.
 ///
-/// **Later statements are not fenced**, and some servers commit them immediately. [`commit`](Self::commit)
-/// reports this, but cannot undo them. After [`check`](crate::SqlFence::check), sqlx's own `commit` can even succeed.
-/// Drop the transaction after an error or a timeout, unless you know that it is still open.
+/// **Later writes are not stored.** Most fail, because the connection has become read-only, and [`commit`](Self::commit)
+/// fails too. Later reads can succeed, but are not fenced. What an implicit commit has committed stays, and the statement that
+/// caused it fails if it would write.
 ///
-/// On MySQL and MariaDB, `commit` detects an ended transaction with a savepoint that is sent with `BEGIN` and `COMMIT`.
-/// This costs the pool one round trip when the connection is returned.
+/// - **MySQL and MariaDB:** the transaction changes the session's `autocommit` and `transaction_read_only`, and restores them
+///   when it ends. It closes the connection if that fails, or if a rollback takes over 5 s. Behind `ProxySQL`, it leaves
+///   `autocommit` alone, so the first write after a deadlock can be stored.
+/// - **PostgreSQL:** the transaction notices the rollback when you next dereference it. A function that has
+///   received `&mut PgConnection` must therefore return if its own `begin()` fails or is cancelled.
+/// - **SQLite:** the transaction replaces the connection's commit hook, and removes the hook when it ends. If you need a commit hook of
+///   your own, use [`check`](crate::SqlFence::check).
+///
+/// A transaction of your own, as with `check`, has none of this protection. Drop it after an error or a timeout.
 #[doc(alias("FencedTransaction", "Transaction"))]
 #[must_use = "a transaction that is dropped is rolled back"]
 pub struct FencedTx<DB: Dialect> {
-    /// `None` only during `commit`, `rollback` and `drop`, which need to move the transaction out.
-    tx: Option<Transaction<'static, DB>>,
+    tx: DB::Guarded,
     claim: SqlClaim<DB>,
-    /// Whether this transaction raised the mark itself.
-    contains_claim: bool,
-    /// See [`Begun::commit_checks`].
-    commit_checks: Vec<String>,
-    /// Whether the caller may have run a statement.
-    #[cfg_attr(not(feature = "postgres"), allow(dead_code, reason = "only `limit` reads it"))]
-    used: bool,
 }
 
 impl<DB: Dialect> FencedTx<DB> {
-    pub(super) fn new(
-        tx: Transaction<'static, DB>,
-        claim: SqlClaim<DB>,
-        contains_claim: bool,
-        commit_checks: Vec<String>,
-    ) -> Self {
-        Self { tx: Some(tx), claim, contains_claim, commit_checks, used: false }
+    pub(super) fn new(tx: DB::Guarded, claim: SqlClaim<DB>) -> Self {
+        Self { tx, claim }
     }
 
     /// Commits the transaction.
@@ -327,12 +311,8 @@ impl<DB: Dialect> FencedTx<DB> {
     /// tx.commit().await?;
     /// # } Ok(()) }
     /// ```
-    pub async fn commit(mut self) -> Result<(), Error> {
-        match self.tx.take() {
-            Some(tx) if self.commit_checks.is_empty() => DB::commit(tx).await,
-            Some(tx) => DB::check_and_commit(tx, mem::take(&mut self.commit_checks)).await,
-            None => Ok(()),
-        }
+    pub async fn commit(self) -> Result<(), Error> {
+        self.tx.commit().await
     }
 
     /// Rolls back the transaction, but keeps the claim.
@@ -358,17 +338,8 @@ impl<DB: Dialect> FencedTx<DB> {
     /// assert!(fence.begin(&pool, &older).await.is_err());
     /// # } Ok(()) }
     /// ```
-    pub async fn rollback(mut self) -> Result<(), Error> {
-        match self.tx.take() {
-            Some(tx) if self.contains_claim => FinishOnDrop::new(DB::rollback_keeping_claim(tx)).await,
-            Some(tx) => tx.rollback().await,
-            None => Ok(()),
-        }
-    }
-
-    /// Returns the connection without setting `used`.
-    fn connection(&mut self) -> &mut DB::Connection {
-        self.tx.as_mut().unwrap_or_else(|| unreachable!("the transaction is only taken when it ends"))
+    pub async fn rollback(self) -> Result<(), Error> {
+        self.tx.rollback().await
     }
 
     /// Returns the claim of this transaction. Clone it to open further transactions of the same hold.
@@ -413,16 +384,7 @@ impl FencedTx<sqlx::Postgres> {
     /// ```
     #[doc(alias("set_timeout", "statement_timeout"))]
     pub async fn limit(&mut self, remaining: Duration) -> Result<(), Error> {
-        let has_only_claim = self.contains_claim && !self.used;
-        super::dialect::postgres::set_timeouts(self.connection(), remaining, has_only_claim).await
-    }
-}
-
-impl<DB: Dialect> Drop for FencedTx<DB> {
-    fn drop(&mut self) {
-        if let Some(tx) = self.tx.take_if(|_| self.contains_claim) {
-            drop(FinishOnDrop::new(DB::rollback_keeping_claim(tx)));
-        }
+        self.tx.set_timeouts(remaining).await
     }
 }
 
@@ -430,14 +392,13 @@ impl<DB: Dialect> Deref for FencedTx<DB> {
     type Target = DB::Connection;
 
     fn deref(&self) -> &DB::Connection {
-        self.tx.as_ref().unwrap_or_else(|| unreachable!("the transaction is only taken when it ends"))
+        &self.tx
     }
 }
 
 impl<DB: Dialect> DerefMut for FencedTx<DB> {
     fn deref_mut(&mut self) -> &mut DB::Connection {
-        self.used = true;
-        self.connection()
+        &mut self.tx
     }
 }
 

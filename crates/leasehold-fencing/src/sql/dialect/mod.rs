@@ -4,10 +4,10 @@ mod driver;
 #[cfg(feature = "mysql")]
 mod mysql;
 #[cfg(feature = "postgres")]
-pub(super) mod postgres;
+mod postgres;
 #[cfg(feature = "sqlite")]
 mod sqlite;
 mod traits;
 
 pub use traits::Dialect;
-pub(super) use traits::{Begun, Request};
+pub(super) use traits::{Begun, GuardedTransaction, Request};

@@ -1,6 +1,6 @@
 //! What a fence needs from each database.
 
-use std::ops::RangeInclusive;
+use std::ops::{DerefMut, RangeInclusive};
 use std::time::Duration;
 
 use sqlx::pool::PoolConnection;
@@ -41,6 +41,9 @@ pub trait Dialect: Database + Statements {
 pub trait Statements: Driver {
     /// The type of the `resource` column.
     type ResourceColumn: From<String> + for<'q> Encode<'q, Self> + Type<Self>;
+
+    /// A fenced transaction.
+    type Guarded: GuardedTransaction<Self>;
 
     /// The syntax of the statements that all databases share.
     const SYNTAX: Syntax;
@@ -129,7 +132,7 @@ pub trait Statements: Driver {
         request: &Request<Self>,
     ) -> impl Future<Output = Result<Option<Mark>, Error>> + Send;
 
-    /// Begins a transaction.
+    /// Begins an ordinary transaction.
     fn begin(
         connection: PoolConnection<Self>,
         isolation: Isolation,
@@ -141,15 +144,13 @@ pub trait Statements: Driver {
     fn begin_fenced(
         connection: PoolConnection<Self>,
         requests: &[Request<Self>],
-    ) -> impl Future<Output = Result<Begun<Self>, Error>> + Send {
-        Begun::with_locked_marks(connection, requests)
-    }
+    ) -> impl Future<Output = Result<Begun<Self>, Error>> + Send;
 
     /// Begins a transaction that contains the claim. Returns `None` if that would be unsafe or have to wait,
     /// or if the token is not newer than the mark. The caller then claims in a separate transaction.
     fn begin_with_claim(
         _: &Request<Self>,
-    ) -> impl Future<Output = Result<Option<Transaction<'static, Self>>, Error>> + Send {
+    ) -> impl Future<Output = Result<Option<Self::Guarded>, Error>> + Send {
         async { Ok(None) }
     }
 
@@ -178,25 +179,6 @@ pub trait Statements: Driver {
         async { Ok(()) }
     }
 
-    /// Commits, and fails if an earlier error has aborted the transaction. A plain commit in sqlx can
-    /// report success in that case.
-    fn commit(tx: Transaction<'static, Self>) -> impl Future<Output = Result<(), Error>> + Send + 'static;
-
-    /// Like `commit`, for a transaction that has [`Begun::commit_checks`].
-    fn check_and_commit(
-        tx: Transaction<'static, Self>,
-        _checks: Vec<String>,
-    ) -> impl Future<Output = Result<(), Error>> + Send + 'static {
-        Self::commit(tx)
-    }
-
-    /// Rolls back everything except the claim in a transaction from `begin_with_claim`.
-    fn rollback_keeping_claim(
-        tx: Transaction<'static, Self>,
-    ) -> impl Future<Output = Result<(), Error>> + Send + 'static {
-        tx.rollback()
-    }
-
     /// Returns a statement that sets a floor to at least `sequence`, as the text before and after the floor's name.
     fn raise_floor(table: &MarkTable, sequence: i64) -> [String; 2];
 
@@ -223,23 +205,32 @@ pub trait Statements: Driver {
     }
 }
 
+/// A transaction whose connection stores no further statements if it ends early. Dropping it rolls back.
+pub trait GuardedTransaction<DB: Database>: DerefMut<Target = DB::Connection> + Send + 'static {
+    /// Commits, and fails if the transaction has been aborted or has ended. A plain commit in sqlx can
+    /// report success in that case.
+    fn commit(self) -> impl Future<Output = Result<(), Error>> + Send;
+
+    /// Rolls back everything except a claim.
+    fn rollback(self) -> impl Future<Output = Result<(), Error>> + Send;
+}
+
+/// Unwraps the part of a [`GuardedTransaction`] that its `commit`, `rollback` and `drop` move out.
+pub(super) fn taken<T>(part: Option<T>) -> T {
+    part.unwrap_or_else(|| unreachable!("the transaction is only taken when it ends"))
+}
+
 /// A transaction whose marks have been read, but not yet compared with the tokens.
-pub struct Begun<DB: Database> {
-    pub(in crate::sql) tx: Transaction<'static, DB>,
+pub struct Begun<DB: Statements> {
+    pub(in crate::sql) tx: DB::Guarded,
     /// One for each request.
     pub(in crate::sql) marks: Result<Vec<Option<Mark>>, Error>,
-    /// For each mark that is not locked, the statements that must check it again at the commit.
-    pub(in crate::sql) commit_checks: Vec<String>,
 }
 
 impl<DB: Statements> Begun<DB> {
-    pub(super) async fn with_locked_marks(
-        connection: PoolConnection<DB>,
-        requests: &[Request<DB>],
-    ) -> Result<Self, Error> {
-        let mut tx = DB::begin(connection, requests[0].isolation, requests[0].timeout).await?;
+    pub(super) async fn with_locked_marks(mut tx: DB::Guarded, requests: &[Request<DB>]) -> Self {
         let marks = Self::lock_marks(&mut tx, requests).await;
-        Ok(Self { tx, marks, commit_checks: Vec::new() })
+        Self { tx, marks }
     }
 
     async fn lock_marks(
@@ -275,7 +266,7 @@ pub(super) fn probe_succeeded<T>(result: Result<T, Error>) -> Result<bool, Error
 pub(super) fn ended_early() -> Error {
     Error::InvalidArgument(
         "the fenced transaction ended before its commit, because an error rolled it back or a statement \
-         committed it; later statements were not fenced, so begin a new transaction and repeat any reads"
+         committed it; later reads were not fenced, so begin a new transaction and repeat them"
             .into(),
     )
 }

@@ -69,7 +69,6 @@ async fn fails_after_a_deadlock_in_mariadb() {
 
     // The rollback released the lock on the mark.
     fence.claim(&pool, &token("orders/1", 8, 2)).await.unwrap();
-    write(&mut tx, "a", 3).await.unwrap();
     let error = tx.commit().await.unwrap_err();
     assert!(error.to_string().contains("not fenced"), "{error}");
     fence.begin(&pool, &token("orders/1", 8, 2)).await.unwrap().commit().await.unwrap();

@@ -10,7 +10,7 @@ use leasehold_testdb::tokens::{token, unique_name};
 use sqlx::mysql::MySqlPoolOptions;
 use sqlx::{AssertSqlSafe, MySqlPool, query, query_scalar, raw_sql};
 
-use super::{migrate, plain_sql, prune, schema, starvation};
+use super::{ended_early, migrate, plain_sql, pool_reuse, prune, schema, starvation};
 
 #[tokio::test]
 async fn works_on_mariadb() {
@@ -26,6 +26,8 @@ async fn works_on_mysql() {
 
 async fn check_all(server: Arc<Server>) {
     let (pool, _database) = databases::mysql_on(server).await;
+    ended_early::check_in_mysql(&pool).await;
+    pool_reuse::check_in_mysql(&pool).await;
     commits_claims_with_autocommit_off(&pool).await;
     migrate::check_concurrent(&pool).await;
     migrates_without_the_right_to_create(&pool).await;

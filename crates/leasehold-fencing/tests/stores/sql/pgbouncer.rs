@@ -7,7 +7,7 @@ use leasehold_testdb::{databases, server};
 use sqlx::postgres::{PgConnectOptions, PgPoolOptions};
 use sqlx::{PgPool, query, query_scalar};
 
-use super::{autocommit, migrate, overlapping, prune, starvation};
+use super::{autocommit, migrate, overlapping, pool_reuse, prune, starvation};
 
 const INCREMENT: &str = "UPDATE register SET value = value + 1 WHERE name = $1";
 
@@ -24,6 +24,7 @@ async fn works_wherever_plain_transactions_work() {
     // Outside a transaction, sqlx prepares and runs a statement in the same session only while PgBouncer has just one.
     let single = PgPoolOptions::new().max_connections(1).connect_with(options.clone()).await.unwrap();
     autocommit::check_refused_in_postgres(&single).await;
+    autocommit::check_later_call_refused_in_postgres(&single).await;
     autocommit::check_correct_uses_in_postgres(&single).await;
     for cache_capacity in [0, 100] {
         let options = options.clone().statement_cache_capacity(cache_capacity);
@@ -38,6 +39,7 @@ async fn works_wherever_plain_transactions_work() {
     }
     let pool = PgPoolOptions::new().connect_with(options).await.unwrap();
     ends_only_the_frozen_holders_session(&pool).await;
+    pool_reuse::check_in_postgres(&pool, &direct).await;
 }
 
 async fn ends_only_the_frozen_holders_session(pool: &PgPool) {

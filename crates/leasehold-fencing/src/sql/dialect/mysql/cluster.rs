@@ -7,60 +7,22 @@
 //! MariaDB can lose the error of an abort that happens between two statements of one message. The rest of the message
 //! then runs outside a transaction, and its `COMMIT` succeeds.
 
-use std::sync::{Arc, Mutex, PoisonError, Weak};
-
-use sqlx::mysql::MySqlConnectOptions;
-use sqlx::{Error, MySqlConnection, MySqlPool, Row as _, raw_sql};
+use sqlx::{Error, MySqlConnection, raw_sql};
 
 use crate::sql::mark_table::MarkTable;
-
-/// `SELECT @@name` would fail on a server that lacks the variable.
-const PROBE: &str = "SHOW VARIABLES WHERE Variable_name IN \
-                     ('wsrep_on', 'group_replication_single_primary_mode', 'innodb_snapshot_isolation')";
 
 /// Waits until a Galera node has applied all writes that the cluster has committed. `BEGIN` does the waiting.
 const CATCH_UP: &str = "COMMIT; SET @leasehold_sync_wait = @@wsrep_sync_wait; SET wsrep_sync_wait = 1; BEGIN";
 
 const RESTORE_SESSION: &str = "SET wsrep_sync_wait = @leasehold_sync_wait";
 
-/// What the server of each live pool has replied. A pool is identified by the address of its options.
-static PROBED: Mutex<Vec<(Weak<MySqlConnectOptions>, Option<Cluster>)>> = Mutex::new(Vec::new());
-
 #[derive(Clone, Copy)]
 pub(super) struct Cluster {
-    is_galera: bool,
-    has_snapshot_isolation: bool,
+    pub(super) is_galera: bool,
+    pub(super) has_snapshot_isolation: bool,
 }
 
 impl Cluster {
-    /// Returns `None` for an ordinary server. Asks the server once per pool, on `connection`.
-    pub(super) async fn of(
-        pool: &MySqlPool,
-        connection: &mut MySqlConnection,
-    ) -> Result<Option<Self>, Error> {
-        let options = Arc::downgrade(&pool.connect_options());
-        let probed = || PROBED.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, cluster)) = probed().iter().find(|(known, _)| known.ptr_eq(&options)) {
-            return Ok(*cluster);
-        }
-        let mut cluster = Self { is_galera: false, has_snapshot_isolation: false };
-        let mut is_multi_primary = false;
-        for row in raw_sql(PROBE).fetch_all(connection).await? {
-            // Unchecked, because the columns' collation depends on the server.
-            match (row.try_get_unchecked::<&str, _>(0)?, row.try_get_unchecked::<&str, _>(1)?) {
-                ("wsrep_on", "ON") => cluster.is_galera = true,
-                ("group_replication_single_primary_mode", "OFF") => is_multi_primary = true,
-                ("innodb_snapshot_isolation", _) => cluster.has_snapshot_isolation = true,
-                _ => {}
-            }
-        }
-        let cluster = (cluster.is_galera || is_multi_primary).then_some(cluster);
-        let mut probed = probed();
-        probed.retain(|(known, _)| known.strong_count() > 0 && !known.ptr_eq(&options));
-        probed.push((options, cluster));
-        Ok(cluster)
-    }
-
     /// Makes the next read see the latest mark. Safety does not depend on it, but a node that lags would report a
     /// claim as lost, and fail the commits of the current holder.
     pub(super) async fn catch_up(self, connection: &mut MySqlConnection) -> Result<(), Error> {

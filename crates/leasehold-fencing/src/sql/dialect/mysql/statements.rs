@@ -5,53 +5,35 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
-use sqlx::mysql::MySqlDatabaseError;
 use sqlx::pool::PoolConnection;
 use sqlx::{
     AssertSqlSafe, Either, Error, MySql, MySqlConnection, Row as _, SqlSafeStr, Transaction, query, raw_sql,
 };
 
-use super::cluster::Cluster;
+use super::error::{DATABASE_ACCESS_DENIED, LOCK_WAIT_TIMEOUT, error_number};
+use super::server::Server;
+use super::transaction::MySqlGuardedTx;
 use super::waits;
 use crate::error::FenceError;
 use crate::migration;
 use crate::sql::dialect::driver::Driver as _;
-use crate::sql::dialect::traits::{
-    Begun, Dialect, Request, Statements, Syntax, ended_early, probe_succeeded,
-};
+use crate::sql::dialect::traits::{Begun, Dialect, Request, Statements, Syntax, probe_succeeded};
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
 use crate::sql::routines::{MYSQL_VERSION, Routines};
 use crate::tokens::Tokens;
 use crate::verdict::Mark;
 
-/// Some errors roll back the whole transaction, and the session then continues without the lock on the
-/// mark. The savepoint disappears too, which lets the commit detect this.
-///
-/// With `autocommit = 0`, writes after such an error could be rolled back as well. But if a connection
-/// ever returned to the pool with that setting, its next users would lose their writes.
-const BEGIN: &str = "BEGIN; SAVEPOINT leasehold_guard";
-
-/// sqlx does not know about this commit, so it sends a harmless `ROLLBACK` when the connection returns to
-/// the pool.
-const COMMIT: &str = "RELEASE SAVEPOINT leasehold_guard; COMMIT";
-
-/// Fails if the transaction has ended.
-const ASSERT_OPEN: &str = "RELEASE SAVEPOINT leasehold_guard";
-
 /// How often a claim reads the mark and writes it before it leaves the verdict to the caller.
 const MAX_CLAIM_ROUNDS: u32 = 16;
 
-const DATABASE_ACCESS_DENIED: u16 = 1044;
-const LOCK_WAIT_TIMEOUT: u16 = 1205;
-const SAVEPOINT_NOT_FOUND: u16 = 1305;
-
-fn error_number(error: &Error) -> Option<u16> {
-    error.as_database_error()?.try_downcast_ref::<MySqlDatabaseError>().map(MySqlDatabaseError::number)
-}
-
-fn explain_missing_savepoint(error: Error) -> Error {
-    if error_number(&error) == Some(SAVEPOINT_NOT_FOUND) { ended_early() } else { error }
+/// Returns the statements that begin a transaction.
+///
+/// Without SESSION, the level applies only to the next transaction, so the pooled connection is unaffected. It cannot be
+/// set in a transaction, and with `autocommit = 0` one may be open. BEGIN would commit that too.
+fn begin_statements(isolation: Isolation) -> String {
+    let with_level = |level| format!("COMMIT; SET TRANSACTION ISOLATION LEVEL {level}; BEGIN");
+    isolation.sql().map_or_else(|| "BEGIN".to_owned(), with_level)
 }
 
 fn literal(bytes: &[u8]) -> String {
@@ -89,6 +71,7 @@ impl Dialect for MySql {
 impl Statements for MySql {
     /// Binary, because MySQL's text collations ignore case and trailing spaces.
     type ResourceColumn = Vec<u8>;
+    type Guarded = MySqlGuardedTx;
 
     const SYNTAX: Syntax = Syntax {
         quote: "`",
@@ -156,7 +139,7 @@ impl Statements for MySql {
         let resource = literal(token.resource().as_bytes());
         let holder = literal(&token.holder());
         let sequence = token.sequence();
-        let is_cluster = Cluster::of(pool, connection).await?.is_some();
+        let is_cluster = Server::of(pool, connection).await?.cluster.is_some();
         // Another claim can insert the row between the read and the INSERT. The next round then finds a
         // row to update.
         for _ in 0..MAX_CLAIM_ROUNDS {
@@ -220,7 +203,7 @@ impl Statements for MySql {
         request: &Request<Self>,
     ) -> Result<Option<Mark>, Error> {
         let Request { pool, table, token, .. } = request;
-        if let Some(cluster) = Cluster::of(pool, connection).await? {
+        if let Some(cluster) = Server::of(pool, connection).await?.cluster {
             cluster.catch_up(connection).await?;
         }
         let read = table.read_mark(&literal(token.resource().as_bytes()), &token.sequence().to_string());
@@ -232,26 +215,19 @@ impl Statements for MySql {
         isolation: Isolation,
         _: Option<Duration>,
     ) -> Result<Transaction<'static, Self>, Error> {
-        // Without SESSION, the level applies only to the next transaction, so the pooled connection is
-        // unaffected. It cannot be set in a transaction, and with `autocommit = 0` one may be open. BEGIN
-        // would commit that too.
-        let begin = isolation.sql().map_or_else(
-            || BEGIN.into_sql_str(),
-            |level| {
-                AssertSqlSafe(format!("COMMIT; SET TRANSACTION ISOLATION LEVEL {level}; {BEGIN}"))
-                    .into_sql_str()
-            },
-        );
-        Transaction::begin(connection, Some(begin)).await
+        Transaction::begin(connection, Some(AssertSqlSafe(begin_statements(isolation)).into_sql_str())).await
     }
 
     async fn begin_fenced(
         mut connection: PoolConnection<Self>,
         requests: &[Request<Self>],
     ) -> Result<Begun<Self>, Error> {
-        let Request { pool, table, isolation, timeout, .. } = &requests[0];
-        let Some(cluster) = Cluster::of(pool, &mut connection).await? else {
-            return Begun::with_locked_marks(connection, requests).await;
+        let Request { pool, table, isolation, .. } = &requests[0];
+        let server = Server::of(pool, &mut connection).await?;
+        let begin = begin_statements(*isolation);
+        let Some(cluster) = server.cluster else {
+            let tx = MySqlGuardedTx::begin(connection, server, &begin, Vec::new()).await?;
+            return Ok(Begun::with_locked_marks(tx, requests).await);
         };
         // Not in the transaction, where a read would lock the mark at SERIALIZABLE.
         let mut marks = Vec::new();
@@ -262,9 +238,8 @@ impl Statements for MySql {
             let resource = literal(token.resource().as_bytes());
             cluster.rewrite_mark(table, &resource, token.sequence(), &literal(&token.holder()))
         });
-        let commit_checks = commit_checks.collect();
-        let tx = Self::begin(connection, *isolation, *timeout).await?;
-        Ok(Begun { tx, marks: marks.into_iter().collect(), commit_checks })
+        let tx = MySqlGuardedTx::begin(connection, server, &begin, commit_checks.collect()).await?;
+        Ok(Begun { tx, marks: marks.into_iter().collect() })
     }
 
     /// Uses the syntax that both MySQL and MariaDB accept. A locking read sees the latest commit at every
@@ -290,25 +265,6 @@ impl Statements for MySql {
     /// Without the hint, the server may scan the table and wait for each locked row.
     fn delete_by_key(table: &MarkTable) -> String {
         format!("DELETE {table} FROM {table} FORCE INDEX (PRIMARY)")
-    }
-
-    async fn commit(mut tx: Transaction<'static, Self>) -> Result<(), Error> {
-        raw_sql(COMMIT).execute(&mut *tx).await.map(drop).map_err(explain_missing_savepoint)
-    }
-
-    async fn check_and_commit(mut tx: Transaction<'static, Self>, checks: Vec<String>) -> Result<(), Error> {
-        // Each is a message of its own. If the cluster aborts the transaction within a message, the later statements
-        // of that message run outside a transaction, and a rewrite would then succeed.
-        raw_sql(ASSERT_OPEN).execute(&mut *tx).await.map_err(explain_missing_savepoint)?;
-        for check in checks {
-            if raw_sql(AssertSqlSafe(check)).execute(&mut *tx).await?.rows_affected() != 2 {
-                tx.rollback().await?;
-                let message = "the fenced transaction was rolled back, because a newer holder has claimed the \
-                               resource, its mark was pruned, or another node has committed first";
-                return Err(Error::InvalidArgument(message.into()));
-            }
-        }
-        raw_sql("COMMIT").execute(&mut *tx).await.map(drop)
     }
 
     fn rows_matched(result: &Self::QueryResult) -> u64 {

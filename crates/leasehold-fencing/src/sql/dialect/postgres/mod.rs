@@ -6,5 +6,4 @@ mod sequential;
 mod sql;
 mod statements;
 mod timeouts;
-
-pub(in crate::sql) use statements::set_timeouts;
+mod transaction;

@@ -3,20 +3,17 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use sqlx::pool::PoolConnection;
-use sqlx::{
-    AssertSqlSafe, Connection as _, Error, PgConnection, Postgres, Row as _, SqlSafeStr, Transaction, query,
-    raw_sql,
-};
+use sqlx::{AssertSqlSafe, Error, PgConnection, Postgres, Row as _, SqlSafeStr, Transaction, query, raw_sql};
 
 use super::sequential::{self, uses_prepared_statements};
 use super::sql::{self, Floors, Values, has_code};
+use super::transaction::PgGuardedTx;
 use super::{blockers, functions, timeouts};
 use crate::error::FenceError;
 use crate::migration;
 use crate::sql::dialect::driver::{Driver as _, signed_sequence};
-use crate::sql::dialect::traits::{Dialect, Request, Statements, Syntax, ended_early};
+use crate::sql::dialect::traits::{Begun, Dialect, Request, Statements, Syntax};
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
 use crate::sql::routines::Routines;
@@ -24,42 +21,13 @@ use crate::sql_text::postgres_literal;
 use crate::tokens::Tokens;
 use crate::verdict::Mark;
 
-/// After a failed statement, PostgreSQL turns `COMMIT` into a rollback without an error, but rejects any
-/// other statement. The savepoint therefore exposes the failure. A `SELECT` would too, but is slower. `SET
-/// CONSTRAINTS ALL IMMEDIATE` would reject valid transactions whose deferred triggers are only consistent
-/// once all of them have run.
-///
-/// sqlx does not know about this commit, so it adds a `ROLLBACK` to the message that it sends when the
-/// connection returns to the pool. The `BEGIN` prevents a warning about that in the server's log.
-const COMMIT: &str = "SAVEPOINT leasehold_end; COMMIT; BEGIN";
-
 const SERIALIZATION_FAILURE: &str = "40001";
 const LOCK_NOT_AVAILABLE: &str = "55P03";
 const INSUFFICIENT_PRIVILEGE: &str = "42501";
 
-/// How many errors from cancelled statements a rollback skips.
-const MAX_DEFERRED_ERRORS: u32 = 3;
-
 /// How long a transaction waits behind a claim. The claim may be waiting for another transaction whose task
 /// is waiting for this one, and PostgreSQL cannot detect that deadlock.
 const MAX_WAIT_FOR_CLAIM: Duration = Duration::from_secs(5);
-
-/// Sets the timeouts of an open transaction.
-///
-/// If `has_only_claim`, they are set before the claim's savepoint. Settings made after it are undone by
-/// the first failed statement while the claim stays locked, so nothing would end the transaction of a
-/// holder that froze at that point.
-pub(in crate::sql) async fn set_timeouts(
-    connection: &mut PgConnection,
-    timeout: Duration,
-    has_only_claim: bool,
-) -> Result<(), Error> {
-    let mut sql = timeouts::limit_transaction(timeout);
-    if has_only_claim {
-        sql = format!("RELEASE SAVEPOINT leasehold_claimed; {sql}; SAVEPOINT leasehold_claimed");
-    }
-    raw_sql(AssertSqlSafe(sql)).execute(connection).await.map(drop)
-}
 
 /// Returns whether the statement has raised the mark.
 async fn claim(
@@ -104,6 +72,7 @@ impl Dialect for Postgres {
 
 impl Statements for Postgres {
     type ResourceColumn = String;
+    type Guarded = PgGuardedTx;
 
     const SYNTAX: Syntax = Syntax {
         quote: "\"",
@@ -205,8 +174,16 @@ impl Statements for Postgres {
             .await
     }
 
-    async fn begin_with_claim(request: &Request<Self>) -> Result<Option<Transaction<'static, Self>>, Error> {
-        sequential::begin(request).await
+    async fn begin_fenced(
+        connection: PoolConnection<Self>,
+        requests: &[Request<Self>],
+    ) -> Result<Begun<Self>, Error> {
+        let tx = Self::begin(connection, requests[0].isolation, requests[0].timeout).await?;
+        Ok(Begun::with_locked_marks(PgGuardedTx::new(tx), requests).await)
+    }
+
+    async fn begin_with_claim(request: &Request<Self>) -> Result<Option<PgGuardedTx>, Error> {
+        Ok(sequential::begin(request).await?.map(PgGuardedTx::with_claim))
     }
 
     async fn lock_mark(
@@ -237,40 +214,6 @@ impl Statements for Postgres {
         let limit = max_wait.into_iter().chain(request.timeout).min();
         let wait = sql::wait_for_claims(&request.table, request.token.resource(), limit, waited);
         raw_sql(AssertSqlSafe(wait)).execute(connection).await.map(drop)
-    }
-
-    async fn commit(mut tx: Transaction<'static, Self>) -> Result<(), Error> {
-        if !tx.is_in_transaction() {
-            // A nested transaction was dropped while it was starting, and sqlx rolled back both.
-            return Err(ended_early());
-        }
-        let mut results = raw_sql(COMMIT).execute_many(&mut *tx);
-        let mut completed = 0;
-        while let Some(result) = results.next().await {
-            match result {
-                Ok(_) => completed += 1,
-                // The COMMIT has succeeded, so this error belongs to the trailing BEGIN and does not
-                // matter.
-                Err(_) if completed == 2 => break,
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(())
-    }
-
-    /// Stays in the same transaction, because the previous holder could write between a full rollback and
-    /// a new claim. Like a separate claim, the commit is not flushed.
-    async fn rollback_keeping_claim(mut tx: Transaction<'static, Self>) -> Result<(), Error> {
-        let undo = "ROLLBACK TO SAVEPOINT leasehold_claimed; SET LOCAL synchronous_commit = off";
-        let mut result = raw_sql(undo).execute(&mut *tx).await;
-        // sqlx 0.9 reports the error of a cancelled statement to the next one, so retry.
-        for _ in 0..MAX_DEFERRED_ERRORS {
-            if matches!(result, Err(Error::Database(_))) {
-                result = raw_sql(undo).execute(&mut *tx).await;
-            }
-        }
-        result?;
-        tx.commit().await
     }
 
     fn raise_floor(table: &MarkTable, sequence: i64) -> [String; 2] {

@@ -2,3 +2,4 @@
 
 mod claim_file;
 mod statements;
+mod transaction;

@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use sqlx::pool::PoolConnection;
-use sqlx::{AssertSqlSafe, Connection, Error, SqlSafeStr, Sqlite, SqliteConnection, Transaction, query};
+use sqlx::{AssertSqlSafe, Error, SqlSafeStr, Sqlite, SqliteConnection, Transaction, query};
 
 use super::claim_file::ClaimFile;
+use super::transaction::SqliteGuardedTx;
 use crate::error::FenceError;
 use crate::migration;
 use crate::sql::dialect::driver::{Driver as _, signed_sequence};
-use crate::sql::dialect::traits::{Dialect, Request, Statements, Syntax, ended_early, probe_succeeded};
+use crate::sql::dialect::traits::{Begun, Dialect, Request, Statements, Syntax, probe_succeeded};
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
 use crate::token::Token;
@@ -22,6 +23,7 @@ impl Dialect for Sqlite {
 
 impl Statements for Sqlite {
     type ResourceColumn = String;
+    type Guarded = SqliteGuardedTx;
 
     /// sqlx takes the value of `$3` by its number and counts each `?` separately, so the fence's numbered
     /// placeholders can follow the caller's in any style.
@@ -84,6 +86,14 @@ impl Statements for Sqlite {
         Transaction::begin(connection, Some("BEGIN IMMEDIATE".into_sql_str())).await
     }
 
+    async fn begin_fenced(
+        connection: PoolConnection<Self>,
+        requests: &[Request<Self>],
+    ) -> Result<Begun<Self>, Error> {
+        let tx = Self::begin(connection, requests[0].isolation, requests[0].timeout).await?;
+        Ok(Begun::with_locked_marks(SqliteGuardedTx::new(tx).await?, requests).await)
+    }
+
     async fn yield_to_claims(request: &Request<Self>) {
         let options = request.pool.connect_options();
         ClaimFile::wait_until_unlocked(options.get_filename(), request.token.resource()).await;
@@ -98,14 +108,6 @@ impl Statements for Sqlite {
         let read = query(AssertSqlSafe(format!("SELECT seq, holder FROM {table} WHERE resource = $1")));
         let row = read.bind(token.resource()).fetch_optional(connection).await?;
         row.map_or(Ok(None), |row| Self::decode_mark(&row))
-    }
-
-    /// SQLite rejects a `COMMIT` after an automatic rollback. But if the caller has begun a nested
-    /// transaction since, sqlx has reset its nesting depth and would report success.
-    async fn commit(mut tx: Transaction<'static, Self>) -> Result<(), Error> {
-        // Wait until sqlx's worker thread has processed any rollback queued by a dropped transaction.
-        tx.ping().await?;
-        if tx.is_in_transaction() { tx.commit().await } else { Err(ended_early()) }
     }
 
     fn raise_floor(table: &MarkTable, sequence: i64) -> [String; 2] {

@@ -1,0 +1,147 @@
+//! A fenced transaction in PostgreSQL.
+//!
+//! A failed statement leaves the transaction open and aborted, so only sqlx can end it early. It does so if the start of
+//! a savepoint fails or is cancelled.
+//!
+//! No session setting guards against that, because behind `PgBouncer` it would reach other clients.
+
+use std::mem;
+use std::ops::{Deref, DerefMut};
+use std::time::Duration;
+
+use futures_util::{FutureExt as _, StreamExt as _};
+use sqlx::{AssertSqlSafe, Connection as _, Error, PgConnection, Postgres, SqlStr, Transaction, raw_sql};
+
+use super::timeouts;
+use crate::sql::dialect::traits::{GuardedTransaction, ended_early, taken};
+use crate::sql::finish_on_drop::FinishOnDrop;
+
+/// After a failed statement, PostgreSQL turns `COMMIT` into a rollback without an error, but rejects any
+/// other statement. The savepoint therefore exposes the failure. A `SELECT` would too, but is slower. `SET
+/// CONSTRAINTS ALL IMMEDIATE` would reject valid transactions whose deferred triggers are only consistent
+/// once all of them have run.
+///
+/// sqlx does not know about this commit, so it adds a `ROLLBACK` to the message that it sends when the
+/// connection returns to the pool. The `BEGIN` prevents a warning about that in the server's log.
+const COMMIT: &str = "SAVEPOINT leasehold_end; COMMIT; BEGIN";
+
+/// How many errors from cancelled statements a call skips. sqlx 0.9 reports such an error to the next statement.
+const MAX_DEFERRED_ERRORS: u32 = 3;
+
+pub struct PgGuardedTx {
+    /// `None` once the transaction is being ended.
+    tx: Option<Transaction<'static, Postgres>>,
+    /// Whether this transaction has raised the mark itself.
+    contains_claim: bool,
+    /// Whether the caller may have run a statement.
+    is_used: bool,
+    /// Whether a read-only transaction has replaced the fenced one.
+    is_replaced: bool,
+}
+
+impl PgGuardedTx {
+    pub(super) fn new(tx: Transaction<'static, Postgres>) -> Self {
+        Self { tx: Some(tx), contains_claim: false, is_used: false, is_replaced: false }
+    }
+
+    /// `tx` has raised the mark, and then set the savepoint `leasehold_claimed`.
+    pub(super) fn with_claim(tx: Transaction<'static, Postgres>) -> Self {
+        Self { tx: Some(tx), contains_claim: true, is_used: false, is_replaced: false }
+    }
+
+    pub(in crate::sql) async fn set_timeouts(&mut self, timeout: Duration) -> Result<(), Error> {
+        let mut sql = timeouts::limit_transaction(timeout);
+        // Settings made after the claim's savepoint are undone by the first failed statement while the claim stays
+        // locked, so nothing would end the transaction of a holder that froze at that point.
+        if self.contains_claim && !self.is_used {
+            sql = format!("RELEASE SAVEPOINT leasehold_claimed; {sql}; SAVEPOINT leasehold_claimed");
+        }
+        raw_sql(AssertSqlSafe(sql)).execute(taken(self.tx.as_deref_mut())).await.map(drop)
+    }
+}
+
+impl GuardedTransaction<Postgres> for PgGuardedTx {
+    async fn commit(mut self) -> Result<(), Error> {
+        let mut tx = taken(self.tx.take());
+        if self.is_replaced || !tx.is_in_transaction() {
+            return Err(ended_early());
+        }
+        let mut results = raw_sql(COMMIT).execute_many(&mut *tx);
+        let mut completed = 0;
+        while let Some(result) = results.next().await {
+            match result {
+                Ok(_) => completed += 1,
+                // The COMMIT has succeeded, so this error belongs to the trailing BEGIN and does not
+                // matter.
+                Err(_) if completed == 2 => break,
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    async fn rollback(mut self) -> Result<(), Error> {
+        let tx = taken(self.tx.take());
+        if self.contains_claim {
+            FinishOnDrop::new(roll_back_to_claim(tx)).await
+        } else {
+            tx.rollback().await
+        }
+    }
+}
+
+impl Drop for PgGuardedTx {
+    fn drop(&mut self) {
+        if let Some(tx) = self.tx.take_if(|_| self.contains_claim) {
+            drop(FinishOnDrop::new(roll_back_to_claim(tx)));
+        }
+    }
+}
+
+impl Deref for PgGuardedTx {
+    type Target = PgConnection;
+
+    fn deref(&self) -> &PgConnection {
+        taken(self.tx.as_deref())
+    }
+}
+
+impl DerefMut for PgGuardedTx {
+    fn deref_mut(&mut self) -> &mut PgConnection {
+        self.is_used = true;
+        let connection = taken(self.tx.as_deref_mut());
+        if !connection.is_in_transaction() {
+            self.is_replaced = true;
+            queue_read_only_transaction(connection);
+        }
+        connection
+    }
+}
+
+/// Makes the connection's next statements run in a read-only transaction, without an await.
+///
+/// `begin_with` queues its statement and counts the transaction in its first poll. Dropping its future or its result
+/// would queue a rollback, so both are forgotten, which leaks one small allocation.
+fn queue_read_only_transaction(connection: &mut PgConnection) {
+    for _ in 0..=MAX_DEFERRED_ERRORS {
+        let mut begin =
+            Transaction::<Postgres>::begin(&mut *connection, Some(SqlStr::from_static("BEGIN READ ONLY")));
+        if !(&mut begin).now_or_never().is_some_and(|result| result.map(mem::forget).is_err()) {
+            return mem::forget(begin);
+        }
+    }
+}
+
+/// Stays in the same transaction, because the previous holder could write between a full rollback and
+/// a new claim. Like a separate claim, the commit is not flushed.
+async fn roll_back_to_claim(mut tx: Transaction<'static, Postgres>) -> Result<(), Error> {
+    let undo = "ROLLBACK TO SAVEPOINT leasehold_claimed; SET LOCAL synchronous_commit = off";
+    let mut result = raw_sql(undo).execute(&mut *tx).await;
+    for _ in 0..MAX_DEFERRED_ERRORS {
+        if matches!(result, Err(Error::Database(_))) {
+            result = raw_sql(undo).execute(&mut *tx).await;
+        }
+    }
+    result?;
+    tx.commit().await
+}
