@@ -1,30 +1,17 @@
 //! In-memory marks, for data that only this process writes.
 
-use std::collections::HashMap;
+mod saved;
+mod state;
+
 use std::fmt;
 use std::future::poll_fn;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Poll, Waker};
-use std::time::UNIX_EPOCH;
+use std::task::Poll;
 
+use self::state::{Entry, State};
 use crate::error::FenceError;
 use crate::token::Token;
 use crate::verdict::{Mark, Verdict};
-
-/// A day in microseconds, the unit of a clock-based sequence.
-const DAY: u64 = 86_400_000_000;
-
-/// How long an unused mark is kept. That is 40 days, and one more by which the gate's time can lag.
-const KEEP: u64 = 41 * DAY;
-
-/// A lower sequence is plain. The clock passed this one in 2001.
-const FIRST_CLOCK_BASED: u64 = 1_000_000_000_000_000;
-
-/// A gate with fewer marks forgets none.
-const FIRST_SWEEP: usize = 10_000;
-
-/// The name under which the floor is saved. No token has it.
-const FLOOR_NAME: &str = "";
 
 /// Protects data in this process's memory, by tracking the newest token of each resource and rejecting older ones.
 ///
@@ -49,8 +36,11 @@ const FLOOR_NAME: &str = "";
 /// days. Its *floor* is above every forgotten mark. It rejects a clock-based token that has no mark and is below the floor
 /// with [`TooOld`](FenceError::TooOld). A hold that keeps using its mark keeps working, however old it is.
 ///
-/// The gate takes the time from the tokens of new resources, but never runs ahead of the system clock. A restored gate
-/// counts all its marks as just used, so it forgets none in its first 40 days.
+/// The gate takes the time from the tokens of new resources, but never runs ahead of the system clock.
+///
+/// A [restored](Gate::from_marks) gate knows when its marks were last used, and goes on forgetting. It takes more than 8
+/// days without a new resource for downtime, in which holders could not use their marks. For the next 40 days, it then
+/// forgets only marks that have not been used for 400 days.
 ///
 /// # Examples
 ///
@@ -73,112 +63,6 @@ pub struct Gate {
     state: Mutex<State>,
 }
 
-#[derive(Default)]
-struct State {
-    entries: HashMap<Arc<str>, Entry>,
-    /// The highest sequence with which a resource was added, capped by the system clock.
-    time: u64,
-    /// Above the sequence of every mark that a sweep has removed.
-    floor: u64,
-    /// The number of entries after the latest sweep.
-    swept_size: usize,
-}
-
-impl State {
-    /// Needs only one map lookup for a known resource, because a consumer calls it for every message.
-    fn admit(&mut self, token: &Token) -> Result<Verdict, FenceError> {
-        let Some(entry) = self.entries.get_mut(token.resource()) else {
-            return self.add(token).map(|()| Verdict::Newer);
-        };
-        let verdict = FenceError::unless_accepted(token, Some(entry.mark))?;
-        if verdict == Verdict::Newer {
-            entry.raise(token.mark());
-        }
-        entry.used_at = self.time;
-        Ok(verdict)
-    }
-
-    fn add(&mut self, token: &Token) -> Result<(), FenceError> {
-        if (FIRST_CLOCK_BASED..self.floor).contains(&token.sequence()) {
-            return Err(FenceError::too_old(token, self.floor));
-        }
-        self.advance_time(token.sequence());
-        self.entries.insert(token.resource_arc(), Entry::new(token.mark(), self.time));
-        if self.entries.len() >= FIRST_SWEEP.max(self.swept_size + self.swept_size / 2) {
-            self.sweep();
-        }
-        Ok(())
-    }
-
-    fn advance_time(&mut self, sequence: u64) {
-        if sequence < FIRST_CLOCK_BASED {
-            return;
-        }
-        let clock = UNIX_EPOCH.elapsed().ok().and_then(|clock| clock.as_micros().try_into().ok());
-        let previous = self.time;
-        self.time = previous.max(sequence.min(clock.unwrap_or(0)));
-        if self.time - previous > DAY {
-            // The time has stood still, so these entries may have been used just now.
-            for entry in self.entries.values_mut().filter(|entry| entry.used_at == previous) {
-                entry.used_at = self.time;
-            }
-        }
-    }
-
-    fn sweep(&mut self) {
-        let cutoff = self.time.saturating_sub(KEEP);
-        self.entries.retain(|_, entry| {
-            let sequence = entry.mark.sequence();
-            let is_old = (FIRST_CLOCK_BASED..cutoff).contains(&sequence) && entry.used_at < cutoff;
-            let is_forgotten = is_old && entry.is_idle() && !entry.is_pinned;
-            if is_forgotten {
-                self.floor = self.floor.max(sequence + 1);
-            }
-            !is_forgotten
-        });
-        self.swept_size = self.entries.len();
-        self.entries.shrink_to(self.swept_size * 2);
-    }
-}
-
-/// The state of one resource.
-///
-/// Invariants:
-///
-/// 1. `current` counts the open passages with `mark`, and `older` those with lower marks.
-/// 2. No passage opens while `older` is above 0.
-/// 3. All `waiting` tasks are woken when `older` reaches 0 or `mark` is raised.
-struct Entry {
-    mark: Mark,
-    current: usize,
-    older: usize,
-    waiting: Vec<Waker>,
-    /// The gate's time at the latest use.
-    used_at: u64,
-    /// No sweep removes a pinned entry.
-    is_pinned: bool,
-}
-
-impl Entry {
-    fn new(mark: Mark, used_at: u64) -> Self {
-        Self { mark, current: 0, older: 0, waiting: Vec::new(), used_at, is_pinned: false }
-    }
-
-    fn is_idle(&self) -> bool {
-        self.current == 0 && self.older == 0 && self.waiting.is_empty()
-    }
-
-    fn raise(&mut self, mark: Mark) {
-        self.mark = mark;
-        self.older += std::mem::take(&mut self.current);
-        self.wake();
-    }
-
-    fn wake(&mut self) {
-        self.waiting.drain(..).for_each(Waker::wake);
-    }
-}
-
 impl Gate {
     /// Creates an empty gate.
     #[must_use]
@@ -187,6 +71,10 @@ impl Gate {
     }
 
     /// Creates a gate from saved marks. If a resource appears more than once, its newest mark is used.
+    ///
+    /// Pass all entries of one call of [`marks`](Self::marks), in any order. If entries were added or left out, or if
+    /// version 0.15.0 has saved them, all marks count as just used. A gate that is always restored from such a list
+    /// forgets [old marks](Self#old-marks) only after it has run for 40 days.
     ///
     /// # Examples
     ///
@@ -201,15 +89,8 @@ impl Gate {
     /// # Ok(()) }
     /// ```
     pub fn from_marks<R: Into<Arc<str>>>(marks: impl IntoIterator<Item = (R, Mark)>) -> Self {
-        let mut marks: Vec<_> = marks.into_iter().collect();
-        marks.sort_by_key(|(_, mark)| mark.sequence());
-        let mut state = State::default();
-        state.advance_time(marks.last().map_or(0, |(_, mark)| mark.sequence()));
-        let entries =
-            marks.into_iter().map(|(resource, mark)| (resource.into(), Entry::new(mark, state.time)));
-        state.entries = entries.collect();
-        state.floor = state.entries.remove(FLOOR_NAME).map_or(0, |entry| entry.mark.sequence());
-        Self { state: Mutex::new(state) }
+        let marks = marks.into_iter().map(|(resource, mark)| (resource.into(), mark));
+        Self { state: Mutex::new(saved::restore(marks.collect())) }
     }
 
     /// Checks the token against the mark of its resource, and raises the mark if the token is newer.
@@ -289,18 +170,15 @@ impl Gate {
 
     /// Returns all marks in arbitrary order, for use with [`from_marks`](Self::from_marks).
     ///
-    /// Once the gate has forgotten [old marks](Self#old-marks), its floor is among them, under the empty name. **Save
-    /// that too,** or the restored gate accepts the stale tokens of the forgotten marks.
+    /// **Save every entry unchanged, in place of the previous list.** If the gate has had clock-based marks, some entries
+    /// belong to no resource:
+    ///
+    /// - The entry with the empty name has the [floor](Self#old-marks). Without it, the restored gate accepts the stale
+    ///   tokens of forgotten marks.
+    /// - Entries whose names start with `leasehold:gate:` tell when marks were last used. Do not give a resource such a name.
     #[must_use]
     pub fn marks(&self) -> Vec<(Arc<str>, Mark)> {
-        let state = self.lock();
-        let floor = (state.floor > 0).then(|| (FLOOR_NAME.into(), Mark::new(state.floor, [0; 16])));
-        state
-            .entries
-            .iter()
-            .map(|(resource, entry)| (Arc::clone(resource), entry.mark))
-            .chain(floor)
-            .collect()
+        saved::save(&self.lock())
     }
 
     /// Removes the mark of `resource` unless a passage is open or waiting. Returns whether it was removed.
@@ -408,7 +286,7 @@ impl Drop for Passage<'_> {
 #[cfg(test)]
 mod tests {
     use std::pin::pin;
-    use std::task::Context;
+    use std::task::{Context, Waker};
 
     use super::*;
 
