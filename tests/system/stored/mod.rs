@@ -1,5 +1,6 @@
 //! Checks that the current client reads and continues the data that earlier releases have stored.
 
+mod gates;
 mod handed_over;
 mod marks;
 mod partial_jobs;
