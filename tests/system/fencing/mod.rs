@@ -2,6 +2,7 @@
 
 pub(crate) mod client_fence;
 mod deadline;
+mod hash_marks;
 mod losses;
 mod marks;
 mod old_marks;

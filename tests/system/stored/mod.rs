@@ -2,6 +2,7 @@
 
 mod gates;
 mod handed_over;
+mod hash_marks;
 mod marks;
 mod partial_jobs;
 mod primitives;

@@ -43,9 +43,9 @@ elseif rejection then
   return redis.error_reply(REJECTIONS[rejection[1]])
 end
 if claim.is_new then
-  write_mark(KEYS[1], token, '0')
+  write_mark(KEYS[1], token, '0', claim.in_hash)
 else
-  keep_mark(KEYS[1], '0')
+  keep_mark(KEYS[1], '0', claim.in_hash)
 end
 local reply = ARGV[2] and redis.call(unpack(ARGV, 2))
 if has_inexact_integer(reply) then

@@ -2,6 +2,10 @@
 --
 -- The mark is the token's string form, a space, and the ID of the claim that raised it. If the mark is
 -- lost and another task claims again with the same token, the ID shows that earlier reads are invalid.
+--
+-- A mark is a string, or the only field of a hash. No `volatile-*` policy evicts such a hash, because the expiry is
+-- the field's and not the key's. A mark keeps its form. A new one is a string, because release 0.15.0 reads no other.
+local MARK_FIELD = 'leasehold:mark'
 
 -- Runs a command that the ACL does not have to allow. Returns its reply, or false or an error if it is not allowed.
 local function call_if_allowed(command, key)
@@ -10,14 +14,64 @@ local function call_if_allowed(command, key)
   return (known and allowed or not redis.acl_check_cmd) and redis.pcall(command, key)
 end
 
--- Returns the mark at `key`, nil if there is none, or false if it is invalid.
+-- Returns the text of a mark in a hash, or false if it has expired. `failure` is the error of GET, which is raised if
+-- the key holds other data.
+local function read_field(key, failure)
+  local function refuse()
+    -- Repeats GET, because servers differ in how they report an error that a script raises by itself.
+    return redis.call('GET', key)
+  end
+  local function require_permissions(commands)
+    local rules = ''
+    for _, command in ipairs(commands) do
+      if not redis.acl_check_cmd(command[1], key, unpack(command, 2)) then
+        rules = rules .. ' +' .. string.lower(command[1])
+      end
+    end
+    if rules ~= '' then
+      error({err = 'NOPERM the user may not use a mark in a hash field; nothing has run, so add the ACL rules' .. rules
+        .. ' and repeat the call'})
+    end
+  end
+
+  -- The check fails for a command that the server does not know.
+  local has_field_expiry = pcall(redis.acl_check_cmd, 'HPTTL', key, 'FIELDS', '1', MARK_FIELD)
+  if not has_field_expiry or not string.find(failure.err, 'WRONGTYPE') then
+    return refuse()
+  end
+  require_permissions({{'HLEN'}, {'HGET', MARK_FIELD}})
+  if redis.call('HLEN', key) > 1 then
+    return refuse()
+  end
+  local text = redis.call('HGET', key, MARK_FIELD)
+  if not text then
+    -- HLEN counts an expired field until the server removes it. HKEYS, unlike HGETALL, copies no large value.
+    local contents = call_if_allowed('HKEYS', key) or redis.call('HGETALL', key)
+    return next(contents) ~= nil and refuse()
+  end
+  -- A later denial could leave the mark without its expiry, or fail a call whose command has run.
+  require_permissions({
+    {'HSET', MARK_FIELD, ''},
+    {'HPEXPIRE', '1', 'FIELDS', '1', MARK_FIELD},
+    {'HPERSIST', 'FIELDS', '1', MARK_FIELD},
+    {'HPTTL', 'FIELDS', '1', MARK_FIELD},
+  })
+  return text
+end
+
+-- Returns the mark at `key`, nil if there is none, or false if it is invalid. The second result is true for a mark in a
+-- hash.
 local function read_mark(key, max_length)
   -- GET would copy a large unrelated value, so check the length first.
   local length = call_if_allowed('STRLEN', key)
   if type(length) == 'number' and length > max_length then
     return false
   end
-  local text = redis.call('GET', key)
+  local text = redis.pcall('GET', key)
+  local in_hash = text and text.err ~= nil
+  if in_hash then
+    text = read_field(key, text)
+  end
   if not text then
     return nil
   end
@@ -25,29 +79,39 @@ local function read_mark(key, max_length)
   if not resource or #sequence > 19 or #holder ~= 32 then
     return false
   end
-  return {resource = resource, sequence = sequence, holder = holder, claim_id = claim_id}
-end
-
-local function write_mark(key, token, ttl)
-  local text = token.resource .. '@' .. token.sequence .. ':' .. token.holder .. ' ' .. token.claim_id
-  if ttl == '0' then
-    redis.call('SET', key, text)
-  else
-    redis.call('SET', key, text, 'PX', ttl)
-  end
+  return {resource = resource, sequence = sequence, holder = holder, claim_id = claim_id}, in_hash
 end
 
 -- Keeps a mark that is in use from expiring.
-local function keep_mark(key, ttl)
-  if ttl ~= '0' then
+local function keep_mark(key, ttl, in_hash)
+  if in_hash then
+    if ttl ~= '0' then
+      redis.call('HPEXPIRE', key, ttl, 'FIELDS', '1', MARK_FIELD)
+    elseif redis.call('HPTTL', key, 'FIELDS', '1', MARK_FIELD)[1] ~= -1 then
+      redis.call('HPERSIST', key, 'FIELDS', '1', MARK_FIELD)
+    end
+  elseif ttl ~= '0' then
     redis.call('PEXPIRE', key, ttl)
     return
   end
-  -- Another client may have set an expiry, which this one would never renew. PERSIST counts as a write, after which a
-  -- full server accepts any command of the script, so it runs only when needed.
+  -- Another client may have given the key an expiry, which this one would never renew. PERSIST counts as a write, after
+  -- which a full server accepts any command of the script, so it runs only when needed.
   local remaining = call_if_allowed('PTTL', key)
   if type(remaining) == 'number' and remaining >= 0 then
     call_if_allowed('PERSIST', key)
+  end
+end
+
+local function write_mark(key, token, ttl, in_hash)
+  local text = token.resource .. '@' .. token.sequence .. ':' .. token.holder .. ' ' .. token.claim_id
+  if in_hash then
+    -- HSET removes the field's expiry.
+    redis.call('HSET', key, MARK_FIELD, text)
+    keep_mark(key, ttl, in_hash)
+  elseif ttl == '0' then
+    redis.call('SET', key, text)
+  else
+    redis.call('SET', key, text, 'PX', ttl)
   end
 end
 
@@ -64,12 +128,12 @@ local function compare(token, mark)
 end
 
 -- Returns the token's claim, or nil and the rejection reply. The caller must call `write_mark` if the claim is new, and
--- `keep_mark` otherwise.
+-- `keep_mark` otherwise. A claim `is_first` if it has found no mark.
 -- A token without a claim ID matches every claim of that token. `is_missing` saves the read if the key does not exist.
 local function check_token(key, token, may_claim, is_missing)
-  local mark
+  local mark, in_hash
   if not is_missing then
-    mark = read_mark(key, #token.resource + 65536)
+    mark, in_hash = read_mark(key, #token.resource + 65536)
   end
   if mark == false then
     return nil, {'broken'}
@@ -85,7 +149,7 @@ local function check_token(key, token, may_claim, is_missing)
     return nil, {'forgotten'}
   end
   if verdict == 'newer' then
-    return {id = token.claim_id, is_new = true}
+    return {id = token.claim_id, is_new = true, is_first = not mark, in_hash = in_hash}
   end
-  return {id = mark.claim_id, is_new = false}
+  return {id = mark.claim_id, in_hash = in_hash}
 end

@@ -29,7 +29,7 @@
 /// | `DUPLICATE` | Another holder has the same sequence, so the lock server has lost state. Stop the work. |
 /// | `NOCLAIM` | Only from [`CALL`]: there was no claim, or the server has lost the mark. Claim and read again. |
 /// | `WRONGRESOURCE` | The mark belongs to the tokens of another lock. |
-/// | `BADMARK` | The first key holds a string that is not a mark. |
+/// | `BADMARK` | The first key holds a string, or a hash field `leasehold:mark`, that is not a mark. |
 /// | `BADARGS` | The mark's key is missing, the token is malformed, or the command has more than 7,998 words (7,950 on Redis 6). |
 ///
 /// # Examples

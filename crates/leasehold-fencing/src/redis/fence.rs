@@ -79,6 +79,8 @@ const TTL_INDEX: usize = 4;
 ///
 /// - A mark gets this expiry only if the client has read the policy `noeviction` from the server's `INFO`. Otherwise each use
 ///   removes the expiry, because an evicted mark would admit a stale token. Old tokens without a mark are still rejected.
+/// - The fence creates marks as strings. It also uses a mark that it finds in a hash whose only field is `leasehold:mark`.
+///   That field gets the expiry under every policy. Such a mark needs the ACL rules `+hpexpire +hpersist +hpttl`.
 /// - These marks never expire, and their tokens are never too old: those of the scope's own name and its numbered permits,
 ///   those of plain tokens, and all marks of a client with the option `plain_tokens` or `redisson`.
 /// - **Give all clients of a mark the same scope and settings.** One to which the rule does not apply, such as

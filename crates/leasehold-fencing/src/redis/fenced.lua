@@ -20,6 +20,7 @@
 --   {'other'}                      the mark belongs to another resource
 --   {'broken'}                     the key does not hold a valid mark
 --   the error BADARGS              the command is too long
+--   the error NOPERM               the ACL denies a command that a mark in a hash needs
 --   the command's error            with ? for each byte that is not ASCII
 
 --@include mark
@@ -82,14 +83,14 @@ local function is_renewal_denied()
 end
 
 -- The server checks its memory only before a script's first write, so that must be the command.
-local function run_command_and_keep_mark()
+local function run_command_and_keep_mark(in_hash)
   -- With `lua-replicate-commands no`, Redis 6 would refuse the renewal after a command such as HSCAN.
   pcall(redis.replicate_commands)
   local succeeded, result = run_command()
   if succeeded then
-    keep_mark(mark_key, ttl)
+    keep_mark(mark_key, ttl, in_hash)
   else
-    pcall(keep_mark, mark_key, ttl)
+    pcall(keep_mark, mark_key, ttl, in_hash)
   end
   return succeeded, result
 end
@@ -106,15 +107,21 @@ if has_floor then
   end
   remaining = redis.call('PTTL', mark_key)
 end
-local is_missing = remaining == -2
-local claim, rejection = check_token(mark_key, token, may_claim, is_missing)
+local claim, rejection = check_token(mark_key, token, may_claim, remaining == -2)
 if rejection then
   return {ARGV[1], unpack(rejection)}
+end
+local in_hash = claim.in_hash
+if has_floor and in_hash then
+  -- The expiry of a field does not expose the mark to eviction, whatever the policy is.
+  ttl = 'noeviction'
+  -- An expiry of the key does, so it makes a renewal due, which removes it.
+  remaining = remaining >= 0 and 0 or redis.call('HPTTL', mark_key, 'FIELDS', '1', MARK_FIELD)[1]
 end
 if has_floor and claim.is_new then
   local age
   ttl, age = default_ttl()
-  if is_missing and age >= MAX_AGE then
+  if claim.is_first and age >= MAX_AGE then
     -- The floor rises with the clock, so a token just above it would be too old when it arrives.
     return {ARGV[1], 'old', string.format('%.0f', token.sequence + (age - MAX_AGE + DAY) * 1000)}
   end
@@ -126,15 +133,15 @@ elseif has_floor then
 end
 local succeeded, result
 if claim.is_new then
-  write_mark(mark_key, token, ttl)
+  write_mark(mark_key, token, ttl, in_hash)
   succeeded, result = run_command()
 elseif not ttl then
   succeeded, result = run_command()
-elseif command_names_mark() or is_renewal_denied() then
-  keep_mark(mark_key, ttl)
+elseif command_names_mark() or (not in_hash and is_renewal_denied()) then
+  keep_mark(mark_key, ttl, in_hash)
   succeeded, result = run_command()
 else
-  succeeded, result = run_command_and_keep_mark()
+  succeeded, result = run_command_and_keep_mark(in_hash)
 end
 if not succeeded then
   error(result, 0)

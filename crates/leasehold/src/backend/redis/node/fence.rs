@@ -109,7 +109,7 @@ impl FenceConnection {
         if !reply.as_ref().is_ok_and(call.has_effect) {
             return Ok(reply);
         }
-        // Only the reply shows that the user may write to the key, and that it is a string.
+        // Only the reply shows that the user may write to the key, and that it holds a mark or a counter.
         let touch = || Touch::Key(Bytes::copy_from_slice(call.key));
         state.latest_call.note(touch);
         let origin = of_locks.on(&session);

@@ -1,17 +1,31 @@
 -- Gives the replicas a write to acknowledge, and leaves the key as it was.
 --
 -- Rust  codec::request::touch, codec::request::touch_key
--- KEYS  last, a string or a key that does not exist. A lock's name comes before it, because a proxy routes by that.
+-- KEYS  last, a string, a mark in a hash, or a key that does not exist. A lock's name comes before it, because a proxy
+--       routes by that.
 -- Replies
 --   1
 -- First write
---   PEXPIRE, which a full server accepts. It then accepts the rest of the script too.
+--   PEXPIRE or HPEXPIRE, which a full server accepts. It then accepts the rest of the script too.
 local key = KEYS[#KEYS]
 -- With `lua-replicate-commands no`, Redis 6 would refuse a write after PTTL.
 pcall(redis.replicate_commands)
 local remaining = redis.call('PTTL', key)
-local value = remaining ~= -2 and redis.call('GET', key)
+local value = remaining ~= -2 and redis.pcall('GET', key)
 local DAY = 86400000
+if type(value) == 'table' then
+  local MARK_FIELD = 'leasehold:mark'
+  local field_remaining = redis.pcall('HPTTL', key, 'FIELDS', '1', MARK_FIELD)[1] or -2
+  if field_remaining == -2 then
+    -- The key holds no mark, so this raises the error of GET.
+    return redis.call('GET', key)
+  end
+  redis.call('HPEXPIRE', key, field_remaining >= 0 and math.max(field_remaining, 1) or DAY, 'FIELDS', '1', MARK_FIELD)
+  if field_remaining < 0 then
+    redis.call('HPERSIST', key, 'FIELDS', '1', MARK_FIELD)
+  end
+  return 1
+end
 redis.call('PEXPIRE', key, remaining >= 0 and math.max(remaining, 1) or DAY)
 if not value then
   redis.call('SET', key, '', 'PX', 1)
