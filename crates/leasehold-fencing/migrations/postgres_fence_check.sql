@@ -9,12 +9,13 @@
 -- fence_try_lock, below, has the rule by which a token is accepted or refused. A claim needs READ COMMITTED.
 --
 -- Tables
---   The functions read and write fence_mark. A call that waits also reads pg_locks, pg_stat_activity and pg_database.
---   fence_prune also reads pg_locks and pg_database.
+--   The functions read and write fence_mark. fence_check also reads pg_cursors, and a call that waits reads pg_locks,
+--   pg_stat_activity and pg_database. fence_prune also reads pg_locks and pg_database.
 --
 -- Trigger
---   The deferred trigger fence_refuse_autocommit on fence_mark fails a call that claims in autocommit mode. It runs only
---   after a claim of fence_check, which describes its statement in the transaction's setting leasehold.claim.
+--   The deferred trigger fence_refuse_autocommit on fence_mark fails a call in autocommit mode. It runs only after a
+--   write of fence_check, which describes its statement in the transaction's setting leasehold.claim. A call that does
+--   not claim, but has started its transaction, may write one of 16 rows '#floor:#call<number>' for that purpose.
 --
 -- Locks, all held until the caller's transaction ends
 --   For each token, fence_check takes an advisory lock and locks the mark's row. Both are exclusive for a claim, and
@@ -54,7 +55,7 @@ DECLARE
     functions CONSTANT text := $functions$
 
 CREATE OR REPLACE FUNCTION @schema@.fence_check(tokens text) RETURNS void LANGUAGE plpgsql AS $body$
-<<leasehold_v5>>
+<<leasehold_v6>>
 DECLARE
     sorted CONSTANT text[] := @schema@.fence_split(tokens);
     token record;
@@ -71,6 +72,19 @@ BEGIN
             has_warned := @schema@.fence_wait(sorted[place], busy_lock = 'exclusive', wait_started, has_warned);
         END LOOP;
     END LOOP;
+
+    -- A claim or an earlier call may already have arranged the check for autocommit mode.
+    IF current_setting('leasehold.claim', true) <> '' THEN
+        RETURN;
+    ELSIF statement_timestamp() = transaction_timestamp() THEN
+        -- A message of the simple protocol has started the transaction.
+        PERFORM @schema@.fence_queue_trigger();
+    ELSIF current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable') THEN
+        -- Binding a prepared statement creates a portal, whose time shows whether that has started the transaction. It
+        -- does not if the client sent the statement's text in the same batch. The higher levels are left out, because
+        -- the transaction may be a valid pipeline, in which the write could cause a serialization failure.
+        PERFORM @schema@.fence_queue_trigger() FROM pg_cursors WHERE creation_time = transaction_timestamp();
+    END IF;
 END
 $body$;
 
@@ -144,8 +158,39 @@ BEGIN
 END
 $body$;
 
--- Runs when a claim commits, and fails if the call was a transaction of its own. The call cannot tell that itself: a
--- client may send further statements before it ends an implicit transaction.
+-- Returns whether a client's message is one SELECT, which calls no other function except in fence_check's argument.
+CREATE OR REPLACE FUNCTION @schema@.fence_is_only_call(message text) RETURNS boolean LANGUAGE plpgsql AS $body$
+DECLARE
+    string_or_comment CONSTANT text := E'''[^'']*''|-{2}[^\n\r]*|/[*](?:(?!/[*]|[*]/).)*[*]/';
+    only_the_call CONSTANT text :=
+        E'^[\\s;]*select[^(;]*\\mfence_check"?\\s*[(](?:[^();]|[(][^();]*[)])*[)][^(;]*[\\s;]*$';
+BEGIN
+    RETURN regexp_replace(message, string_or_comment, ' ', 'g') ~* only_the_call;
+END
+$body$;
+
+-- Makes the trigger run at the commit of a call that has not claimed, by writing a spare row. Writing the mark would
+-- block those transactions of the hold that lock its row. No token can have the spare row's name, and as a floor of 0
+-- the row refuses nothing.
+CREATE OR REPLACE FUNCTION @schema@.fence_queue_trigger() RETURNS void LANGUAGE plpgsql AS $body$
+DECLARE
+    spare_row CONSTANT text := concat('#floor:#call', pg_backend_pid() % 16);
+    ignored text;
+BEGIN
+    ignored := set_config('leasehold.claim', concat(statement_timestamp(), '|', current_query()), true);
+    IF @schema@.fence_is_only_call(current_query()) IS NOT TRUE THEN
+        RETURN;
+    END IF;
+    -- If another transaction has the row, the call goes unchecked, because a valid one must not wait.
+    IF pg_try_advisory_xact_lock(@schema@.fence_lock_key(spare_row)) THEN
+        INSERT INTO @schema@.fence_mark (resource, seq, holder) VALUES (spare_row, 0, decode(repeat('00', 16), 'hex'))
+        ON CONFLICT (resource) DO UPDATE SET seq = 0;
+    END IF;
+END
+$body$;
+
+-- Runs when a call that has written a row commits, and fails if the call was a transaction of its own. The call cannot
+-- tell that itself: a client may send further statements before it ends an implicit transaction.
 CREATE OR REPLACE FUNCTION @schema@.fence_refuse_autocommit() RETURNS trigger LANGUAGE plpgsql AS $body$
 BEGIN
     -- Every later message with a statement, including COMMIT, has a new timestamp.
@@ -155,14 +200,10 @@ BEGIN
     DECLARE
         claim CONSTANT text := current_setting('leasehold.claim');
         message CONSTANT text := substr(claim, strpos(claim, '|') + 1);
-        string_or_comment CONSTANT text := E'''[^'']*''|-{2}[^\n\r]*|/[*](?:(?!/[*]|[*]/).)*[*]/';
-        -- One SELECT, which calls no other function except in the argument.
-        only_the_call CONSTANT text :=
-            E'^[\\s;]*select[^(;]*\\mfence_check"?\\s*[(](?:[^();]|[(][^();]*[)])*[)][^(;]*[\\s;]*$';
     BEGIN
         -- The transaction's other claims need not repeat this check.
         PERFORM set_config('leasehold.claim', '', true);
-        IF regexp_replace(message, string_or_comment, ' ', 'g') !~* only_the_call THEN
+        IF NOT @schema@.fence_is_only_call(message) THEN
             RETURN NULL;
         END IF;
     END;
@@ -461,7 +502,8 @@ $body$;
 GRANT EXECUTE ON FUNCTION
     @schema@.fence_try_lock, @schema@.fence_floor_above, @schema@.fence_lock_key, @schema@.fence_try_claim_lock,
     @schema@.fence_split, @schema@.fence_parse, @schema@.fence_wait, @schema@.fence_sessions,
-    @schema@.fence_end_if_frozen, @schema@.fence_refuse_autocommit
+    @schema@.fence_end_if_frozen, @schema@.fence_is_only_call, @schema@.fence_queue_trigger,
+    @schema@.fence_refuse_autocommit
 TO PUBLIC;
 
 $functions$;

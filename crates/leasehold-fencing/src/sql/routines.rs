@@ -2,7 +2,7 @@
 
 /// The version that PostgreSQL's file in `migrations` states in its label, `leasehold_v<number>`.
 #[cfg(feature = "postgres")]
-pub(super) const POSTGRES_VERSION: u32 = 5;
+pub(super) const POSTGRES_VERSION: u32 = 6;
 
 /// The version of MySQL's files. It is separate, because MySQL's users must upgrade the procedures by hand.
 #[cfg(feature = "mysql")]

@@ -1,15 +1,30 @@
 //! Tests that `fence_check` fails in autocommit mode, and in no correct use.
 
+use std::time::Duration;
+
 use leasehold_fencing::{MySqlFence, PgFence, Token};
 use leasehold_testdb::databases;
 use leasehold_testdb::fence_check::{CommitClaim as _, FenceCheck as _, sqlstate};
 use leasehold_testdb::tokens::{token, unique_name};
-use sqlx::{AssertSqlSafe, Error, PgPool, query, query_scalar, raw_sql};
+use leasehold_testkit::eventually;
+use sqlx::{AssertSqlSafe, Connection as _, Error, PgPool, query, query_scalar, raw_sql};
 
-use crate::support::released_routines::{ReleasedRoutines as _, V0_7};
+use crate::support::released_routines::{ReleasedRoutines as _, V0_7, V0_15};
 use crate::support::warnings::Warnings;
 
 const WRITE: &str = "UPDATE register SET value = value + 1";
+const CALL: &str = "SELECT fence_check($1)";
+
+/// Statements that do nothing but the call.
+const LONE_CALLS: [&str; 7] = [
+    "SELECT fence_check($1)",
+    "\n  select fence_check ( $1 ) ;\n",
+    "/* it's (ours); */ SELECT fence_check($1) -- and; (so on",
+    "SELECT fence_check($1)::text AS checked",
+    "SELECT \"public\".\"fence_check\"(CAST($1 AS text)) AS \"fence_check_1\"",
+    "SELECT * FROM public.fence_check($1) AS result LIMIT 1",
+    "SELECT fence_check($1), 1 FROM pg_database",
+];
 
 #[derive(Debug, Clone, Copy)]
 enum Protocol {
@@ -29,16 +44,21 @@ async fn send(pool: &PgPool, protocol: Protocol, messages: &[&str], tokens: &str
     for message in messages {
         // An unnamed statement also works behind PgBouncer.
         let statement = query(AssertSqlSafe(*message)).persistent(false);
-        match protocol {
+        let outcome = match protocol {
             Protocol::Extended if message.contains("$1") => {
-                statement.bind(tokens).execute(&mut *connection).await?
+                statement.bind(tokens).execute(&mut *connection).await
             }
-            Protocol::Extended => statement.execute(&mut *connection).await?,
+            Protocol::Extended => statement.execute(&mut *connection).await,
             Protocol::Simple => {
                 let text = message.replace("$1", &format!("'{tokens}'"));
-                raw_sql(AssertSqlSafe(text)).execute(&mut *connection).await?
+                raw_sql(AssertSqlSafe(text)).execute(&mut *connection).await
             }
         };
+        if let Err(error) = outcome {
+            // The server reports an error before it releases the call's locks, which could hide the next call.
+            connection.ping().await.unwrap();
+            return Err(error);
+        }
     }
     Ok(())
 }
@@ -59,17 +79,8 @@ async fn call_in_autocommit_mode(pool: &PgPool) -> Result<(), Error> {
 }
 
 pub(super) async fn check_refused_in_postgres(pool: &PgPool) {
-    let calls = [
-        "SELECT fence_check($1)",
-        "\n  select fence_check ( $1 ) ;\n",
-        "/* it's (ours); */ SELECT fence_check($1) -- and; (so on",
-        "SELECT fence_check($1)::text AS checked",
-        "SELECT \"public\".\"fence_check\"(CAST($1 AS text)) AS \"fence_check_1\"",
-        "SELECT * FROM public.fence_check($1) AS result LIMIT 1",
-        "SELECT fence_check($1), 1 FROM pg_database",
-    ];
     for protocol in PROTOCOLS {
-        for call in calls {
+        for call in LONE_CALLS {
             let ours = new_token();
             assert_refused(send(pool, protocol, &[call], &ours.to_string()).await, call);
             assert!(!has_mark(pool, &ours).await, "{protocol:?}: {call}");
@@ -89,6 +100,42 @@ async fn claim_in_autocommit_mode_fails_in_postgres() {
     for case in ["new statement", "prepared statement"] {
         assert_refused(connection.fence_check_text(Some(&tokens)).await, case);
     }
+}
+
+pub(super) async fn check_later_call_refused_in_postgres(pool: &PgPool) {
+    let ours = new_token().to_string();
+    send(pool, Protocol::Simple, &["BEGIN", CALL, "COMMIT"], &ours).await.unwrap();
+    for protocol in PROTOCOLS {
+        for call in LONE_CALLS {
+            assert_refused(send(pool, protocol, &[call], &ours).await, &format!("{protocol:?}: {call}"));
+        }
+    }
+}
+
+#[tokio::test]
+async fn later_call_in_autocommit_mode_fails_in_postgres() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    check_later_call_refused_in_postgres(&pool).await;
+
+    let ours = new_token();
+    pool.commit_claim(&ours).await.unwrap();
+    let mut connection = pool.acquire().await.unwrap();
+    for case in ["named statement", "reused statement"] {
+        assert_refused(connection.fence_check_text(Some(&ours.to_string())).await, case);
+    }
+}
+
+#[tokio::test]
+async fn later_call_in_autocommit_mode_fails_while_its_hold_has_an_open_transaction_in_postgres() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    let ours = new_token();
+    pool.commit_claim(&ours).await.unwrap();
+    let mut open = pool.begin().await.unwrap();
+    open.fence_check(&ours).await.unwrap();
+    for protocol in PROTOCOLS {
+        assert_refused(send(&pool, protocol, &[CALL], &ours.to_string()).await, &format!("{protocol:?}"));
+    }
+    open.commit().await.unwrap();
 }
 
 #[tokio::test]
@@ -111,19 +158,25 @@ async fn every_call_in_autocommit_mode_fails_in_mysql() {
 
 pub(super) async fn check_correct_uses_in_postgres(pool: &PgPool) {
     let create = format!(
-        "CREATE FUNCTION ship(tokens text) RETURNS void LANGUAGE sql AS 'SELECT fence_check(tokens); {WRITE}'"
+        "CREATE FUNCTION ship(tokens text) RETURNS void LANGUAGE sql AS 'SELECT fence_check(tokens); {WRITE}';
+         CREATE PROCEDURE deliver(tokens text) LANGUAGE sql AS 'SELECT fence_check(tokens); {WRITE}';
+         CREATE TABLE shipments (tokens text);
+         CREATE FUNCTION check_shipment() RETURNS trigger LANGUAGE plpgsql
+             AS 'BEGIN PERFORM fence_check(NEW.tokens); RETURN NEW; END';
+         CREATE TRIGGER fenced BEFORE INSERT ON shipments FOR EACH ROW EXECUTE FUNCTION check_shipment()"
     );
     raw_sql(AssertSqlSafe(create)).execute(pool).await.unwrap();
-    let call = "SELECT fence_check($1)";
-    let with_either_protocol: [&[&str]; 7] = [
-        &["BEGIN", call, WRITE, "COMMIT"],
-        &["BEGIN", call, "COMMIT"],
-        &["BEGIN", "SET CONSTRAINTS ALL IMMEDIATE", call, "COMMIT"],
-        &["BEGIN", call, "SET CONSTRAINTS ALL IMMEDIATE", "COMMIT"],
+    let with_either_protocol: [&[&str]; 9] = [
+        &["BEGIN", CALL, WRITE, "COMMIT"],
+        &["BEGIN", CALL, "COMMIT"],
+        &["BEGIN", "SET CONSTRAINTS ALL IMMEDIATE", CALL, "COMMIT"],
+        &["BEGIN", CALL, "SET CONSTRAINTS ALL IMMEDIATE", "COMMIT"],
         &[
             "WITH checked AS (SELECT fence_check($1)), written AS (UPDATE register SET value = 1 FROM checked) TABLE checked",
         ],
         &["SELECT ship($1)"],
+        &["CALL deliver($1)"],
+        &["INSERT INTO shipments VALUES ($1), ($1)"],
         &["SELECT fence_check($1), pg_notify('orders', 'shipped')"],
     ];
     let with_simple_protocol: [&[&str]; 4] = [
@@ -135,9 +188,11 @@ pub(super) async fn check_correct_uses_in_postgres(pool: &PgPool) {
     let cases = PROTOCOLS.into_iter().flat_map(|protocol| with_either_protocol.map(|case| (protocol, case)));
     for (protocol, messages) in cases.chain(with_simple_protocol.map(|case| (Protocol::Simple, case))) {
         let [first, second] = [new_token(), new_token()];
-        let outcome = send(pool, protocol, messages, &format!("{first} {second}")).await;
-        outcome.unwrap_or_else(|error| panic!("{protocol:?}: {messages:?}: {error}"));
-        assert!(has_mark(pool, &first).await, "{protocol:?}: {messages:?}");
+        for call in ["claim", "later call"] {
+            let outcome = send(pool, protocol, messages, &format!("{first} {second}")).await;
+            outcome.unwrap_or_else(|error| panic!("{call}, {protocol:?}: {messages:?}: {error}"));
+            assert!(has_mark(pool, &first).await, "{protocol:?}: {messages:?}");
+        }
     }
 }
 
@@ -161,6 +216,57 @@ async fn call_that_ends_a_transaction_with_a_write_is_valid_in_postgres() {
         .await
         .unwrap();
     assert!(has_mark(&pool, &ours).await);
+}
+
+/// The view stands for a pipeline again. Its second row waits for `blocker`, after the call for its first row.
+#[tokio::test]
+async fn later_call_that_starts_a_valid_transaction_keeps_no_other_waiting_in_postgres() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    let create = "INSERT INTO register (name, value) VALUES ('1', 0), ('2', 0);
+         CREATE FUNCTION write(place int) RETURNS int LANGUAGE sql
+             AS 'UPDATE register SET value = value + 1 WHERE name = place::text; SELECT 1';
+         CREATE VIEW written AS SELECT write(place) FROM generate_series(1, 2) AS place";
+    raw_sql(create).execute(&pool).await.unwrap();
+    let ours = new_token();
+    let text = ours.to_string();
+    pool.commit_claim(&ours).await.unwrap();
+    let mut blocker = pool.begin().await.unwrap();
+    raw_sql("SELECT FROM register WHERE name = '2' FOR UPDATE").execute(&mut *blocker).await.unwrap();
+
+    let pipeline = send(&pool, Protocol::Extended, &["SELECT fence_check($1), * FROM written"], &text);
+    let overlap = async {
+        let waiting =
+            "SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
+        let is_waiting = async || !raw_sql(waiting).fetch_all(&pool).await.unwrap().is_empty();
+        eventually("the pipeline waits", Duration::from_secs(60), is_waiting).await;
+        for begin in ["BEGIN", "BEGIN ISOLATION LEVEL REPEATABLE READ"] {
+            let messages = [begin, "SET LOCAL lock_timeout = '10s'", CALL, "COMMIT"];
+            send(&pool, Protocol::Extended, &messages, &text).await.unwrap();
+        }
+        blocker.commit().await.unwrap();
+    };
+    tokio::join!(pipeline, overlap).0.unwrap();
+
+    let spare_rows = "SELECT seq FROM fence_mark WHERE starts_with(resource, '#floor:#call')";
+    assert_eq!(query_scalar::<_, i64>(spare_rows).fetch_all(&pool).await.unwrap(), [0]);
+}
+
+#[tokio::test]
+async fn upgrade_from_0_15_adds_the_check_of_later_calls_in_postgres() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    pool.install_routines_of(&V0_15).await;
+    let ours = new_token();
+    let text = ours.to_string();
+    pool.commit_claim(&ours).await.unwrap();
+    for protocol in PROTOCOLS {
+        send(&pool, protocol, &[CALL], &text).await.unwrap();
+    }
+
+    PgFence::new("orders").migrate_strict(&pool).await.unwrap();
+    raw_sql(V0_15.postgres).execute(&pool).await.unwrap();
+    for protocol in PROTOCOLS {
+        assert_refused(send(&pool, protocol, &[CALL], &text).await, &format!("{protocol:?}"));
+    }
 }
 
 #[tokio::test]

@@ -20,7 +20,7 @@ const MYSQL_CHECK: &str = include_str!("../../../migrations/mysql_fence_check.sq
 const MYSQL_PRUNE: &str = include_str!("../../../migrations/mysql_fence_prune.sql");
 
 /// The current version of each database's routines, and their digest.
-const POSTGRES_VERSION: (u32, &str) = (5, "18ec18a4f46bb9a18e27683e46179032afc30979");
+const POSTGRES_VERSION: (u32, &str) = (6, "481278e3de8fcd024b2fc08635ed2679a0911f50");
 const MYSQL_VERSION: (u32, &str) = (4, "9b868f2eb2c02b91c45d0bc61dfc1c22f28f0d85");
 
 /// The database does not store the installer that surrounds the functions, so that part has no version.
@@ -205,7 +205,7 @@ async fn white_space_and_comments_are_not_damage_in_postgres() {
         ("indented", POSTGRES_FUNCTIONS.replace('\n', "\n\t  ")),
         ("no blank lines", POSTGRES_FUNCTIONS.replace("\n\n", "\n")),
         ("no spaces around an operator", POSTGRES_FUNCTIONS.replace(" := ", ":=")),
-        ("spaces in the label", POSTGRES_FUNCTIONS.replace("<<leasehold_v5>>", "<< leasehold_v5 >>")),
+        ("spaces in the label", POSTGRES_FUNCTIONS.replace("<<leasehold_v6>>", "<< leasehold_v6 >>")),
         ("no comments", code.join("\n")),
         ("line comments", POSTGRES_FUNCTIONS.replace("END IF;", "END IF; -- it's /* ours")),
         ("block comments", POSTGRES_FUNCTIONS.replace("END IF;", "END/** it's\n -- ours **/IF;")),

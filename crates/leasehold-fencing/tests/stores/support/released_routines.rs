@@ -57,7 +57,7 @@ pub(crate) const V0_14: Release = Release {
 };
 
 /// Version 5 of PostgreSQL's functions.
-const V0_15: Release = Release {
+pub(crate) const V0_15: Release = Release {
     version: "0.15.0",
     postgres_version: 5,
     postgres: include_str!("released/0.15.0/postgres_fence_check.sql"),
