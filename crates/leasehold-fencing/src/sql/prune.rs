@@ -170,7 +170,6 @@ impl Priority {
     ) -> Result<Transaction<'static, DB>, Error> {
         let timeout = match self {
             Self::Normal => None,
-            Self::Background if std::env::var("MUT").is_ok() => None, //MUT
             // A deferred transaction takes the write lock only if it finds marks to delete. If another one has written
             // meanwhile or has the lock, it then fails with `SQLITE_BUSY` instead of waiting on a pooled connection.
             Self::Background if is_sqlite::<DB>() => return Transaction::begin(connection, None).await,
