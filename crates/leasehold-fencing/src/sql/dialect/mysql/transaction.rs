@@ -39,19 +39,19 @@ impl MySqlGuardedTx {
         Ok(Self { session: Some(session), commit_checks })
     }
 
-    /// Each check is a message of its own. If the cluster aborts the transaction within a message, the later statements of
-    /// that message run outside the transaction, and a rewrite would then succeed.
-    async fn check_marks(&mut self) -> Result<(), Error> {
-        raw_sql(ASSERT_OPEN).execute(&mut **self).await.map_err(explain_missing_savepoint)?;
+    /// Each step is a message of its own, because MariaDB can lose the error of an abort if another statement follows in the same
+    /// message. The destructor restores the session's settings.
+    async fn commit_in_cluster(mut self) -> Result<(), Error> {
+        raw_sql(ASSERT_OPEN).execute(&mut *self).await.map_err(explain_missing_savepoint)?;
         for check in mem::take(&mut self.commit_checks) {
-            if raw_sql(AssertSqlSafe(check)).execute(&mut **self).await?.rows_affected() != 2 {
+            if raw_sql(AssertSqlSafe(check)).execute(&mut *self).await?.rows_affected() != 2 {
                 FinishOnDrop::new(taken(self.session.take()).roll_back()).await?;
                 let message = "the fenced transaction was rolled back, because a newer holder has claimed the \
                                resource, its mark was pruned, or another node has committed first";
                 return Err(Error::InvalidArgument(message.into()));
             }
         }
-        Ok(())
+        raw_sql("COMMIT").execute(&mut *self).await.map(drop)
     }
 }
 
@@ -61,13 +61,13 @@ fn explain_missing_savepoint(error: Error) -> Error {
 
 impl GuardedTransaction<MySql> for MySqlGuardedTx {
     async fn commit(mut self) -> Result<(), Error> {
-        let statements: &[_] = if self.commit_checks.is_empty() {
-            &[ASSERT_OPEN, "COMMIT"]
-        } else {
-            self.check_marks().await?;
-            &["COMMIT"]
-        };
-        taken(self.session.as_mut()).end(statements).await.map_err(explain_missing_savepoint)?;
+        if !self.commit_checks.is_empty() {
+            return self.commit_in_cluster().await;
+        }
+        taken(self.session.as_mut())
+            .end(&[ASSERT_OPEN, "COMMIT"])
+            .await
+            .map_err(explain_missing_savepoint)?;
         self.session = None;
         Ok(())
     }

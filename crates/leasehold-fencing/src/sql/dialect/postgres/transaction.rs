@@ -126,7 +126,9 @@ fn queue_read_only_transaction(connection: &mut PgConnection) {
     for _ in 0..=MAX_DEFERRED_ERRORS {
         let mut begin =
             Transaction::<Postgres>::begin(&mut *connection, Some(SqlStr::from_static("BEGIN READ ONLY")));
-        if !(&mut begin).now_or_never().is_some_and(|result| result.map(mem::forget).is_err()) {
+        let result = (&mut begin).now_or_never().map(|result| result.map(mem::forget));
+        // After an error, sqlx has already queued that rollback.
+        if !matches!(result, Some(Err(_))) {
             return mem::forget(begin);
         }
     }
