@@ -251,19 +251,22 @@ impl<DB: Dialect> fmt::Debug for SqlClaim<DB> {
 /// - SQLite: an I/O error, a full disk, and `OR ROLLBACK`.
 ///
 /// A statement that commits implicitly, such as `CREATE TABLE` in MySQL, also ends the transaction. In every database,
-/// sqlx rolls back the whole transaction if a savepoint's `tx.begin()` fails or is cancelled, as by a timeout.
+/// sqlx rolls back the enclosing transaction or savepoint if `begin()` fails or is cancelled, as by a timeout.
 ///
 /// **Later writes are not stored.** Most fail, because the connection has become read-only, and [`commit`](Self::commit)
 /// fails too. Later reads can succeed, but are not fenced. What an implicit commit has committed stays, and the statement that
 /// caused it fails if it would write.
 ///
 /// - **MySQL and MariaDB:** the transaction changes the session's `autocommit` and `transaction_read_only`, and restores them
-///   when it ends. It closes the connection if that fails, or if a rollback takes over 5 s. Behind `ProxySQL`, it leaves
+///   when it ends. It closes the connection if that fails, or if the rollback after a drop takes over 5 s. Behind `ProxySQL`, it leaves
 ///   `autocommit` alone, so the first write after a deadlock can be stored.
 /// - **PostgreSQL:** the transaction notices the rollback when you next dereference it. A function that has
 ///   received `&mut PgConnection` must therefore return if its own `begin()` fails or is cancelled.
 /// - **SQLite:** the transaction replaces the connection's commit hook, and removes the hook when it ends. If you need a commit hook of
 ///   your own, use [`check`](crate::SqlFence::check).
+///
+/// Do not send `BEGIN`, `COMMIT`, `ROLLBACK` or `SET autocommit` yourself, even from a procedure, because later writes can then be
+/// stored. In MySQL and MariaDB, an implicit commit also stores the writes that have followed a deadlock.
 ///
 /// A transaction of your own, as with `check`, has none of this protection. Drop it after an error or a timeout.
 #[doc(alias("FencedTransaction", "Transaction"))]
@@ -289,7 +292,7 @@ impl<DB: Dialect> FencedTx<DB> {
     ///
     /// - PostgreSQL returns SQLSTATE 25P02 and writes nothing. To recover from a failed statement, run it
     ///   in a savepoint with `tx.begin()`.
-    /// - The other databases return [`InvalidArgument`](Error::InvalidArgument), or SQLite's own error, if
+    /// - The other databases return [`InvalidArgument`](Error::InvalidArgument) if
     ///   the statement [ended the transaction](Self#errors-that-end-the-transaction).
     ///
     /// On [Galera](Self#stale-holders), it fails with `InvalidArgument` or error 1213 after a newer claim. Either

@@ -99,13 +99,14 @@ async fn nested_transactions_work_in_mariadb() {
 async fn fails_after_an_automatic_rollback_in_sqlite() {
     let Some((pool, _database)) = databases::sqlite().await else { return };
     let fence = SqliteFence::new("orders");
-    for nested in ["none", "committed", "dropped"] {
+    for nested in ["none", "committed", "dropped", "raw"] {
         let mut tx = fence.begin(&pool, &token("orders/1", 7, 1)).await.unwrap();
         let conflicting = "INSERT OR ROLLBACK INTO register (name, value) VALUES ('a', 1), ('a', 1)";
         query(conflicting).execute(&mut *tx).await.unwrap_err();
         match nested {
             "committed" => tx.begin().await.unwrap().commit().await.unwrap(),
             "dropped" => drop(tx.begin().await.unwrap()),
+            "raw" => drop(raw_sql("SAVEPOINT own").execute(&mut *tx).await.unwrap()),
             _ => {}
         }
         tx.commit().await.unwrap_err();

@@ -1,14 +1,14 @@
 //! The session settings that keep MySQL and MariaDB from storing statements after a fenced transaction has ended.
 //!
-//! The session is made read-only, which applies only to later transactions. After a deadlock, MariaDB still accepts one
-//! more write, so autocommit is turned off too.
+//! The session is made read-only, which applies only to later transactions. The transaction that follows a deadlock is still
+//! writable, so autocommit is turned off too.
 
 use std::pin::pin;
 use std::time::Duration;
 
 use futures_timer::Delay;
 use futures_util::StreamExt as _;
-use futures_util::future::{Either, select};
+use futures_util::future::select;
 use sqlx::mysql::MySqlTransactionManager;
 use sqlx::pool::PoolConnection;
 use sqlx::{AssertSqlSafe, Error, MySql, MySqlConnection, SqlSafeStr as _, raw_sql};
@@ -16,7 +16,7 @@ use sqlx_core::transaction::TransactionManager as _;
 
 use super::server::Server;
 
-/// How long a rollback may take before the connection is closed instead. If the caller has cancelled a statement while
+/// How long the rollback of a dropped transaction may take before the connection is closed instead. If the caller has cancelled a statement while
 /// it was being prepared, sqlx 0.9 can wait forever for a reply.
 const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -81,11 +81,8 @@ impl Session {
     }
 
     /// If this fails or takes too long, closing the connection rolls back.
-    pub(super) async fn roll_back(mut self) -> Result<(), Error> {
-        match select(pin!(self.end(&["ROLLBACK"])), Delay::new(ROLLBACK_TIMEOUT)).await {
-            Either::Left((result, _)) => result,
-            Either::Right(_) => Ok(()),
-        }
+    pub(super) async fn roll_back(mut self) {
+        select(pin!(self.end(&["ROLLBACK"])), Delay::new(ROLLBACK_TIMEOUT)).await;
     }
 }
 

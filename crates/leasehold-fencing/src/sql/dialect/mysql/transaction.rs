@@ -39,13 +39,20 @@ impl MySqlGuardedTx {
         Ok(Self { session: Some(session), commit_checks })
     }
 
+    /// If this fails or is cancelled, the destructor rolls back.
+    async fn end(mut self, statements: &[&str]) -> Result<(), Error> {
+        taken(self.session.as_mut()).end(statements).await?;
+        self.session = None;
+        Ok(())
+    }
+
     /// Each step is a message of its own, because MariaDB can lose the error of an abort if another statement follows in the same
     /// message. The destructor restores the session's settings.
     async fn commit_in_cluster(mut self) -> Result<(), Error> {
         raw_sql(ASSERT_OPEN).execute(&mut *self).await.map_err(explain_missing_savepoint)?;
         for check in mem::take(&mut self.commit_checks) {
             if raw_sql(AssertSqlSafe(check)).execute(&mut *self).await?.rows_affected() != 2 {
-                FinishOnDrop::new(taken(self.session.take()).roll_back()).await?;
+                self.rollback().await?;
                 let message = "the fenced transaction was rolled back, because a newer holder has claimed the \
                                resource, its mark was pruned, or another node has committed first";
                 return Err(Error::InvalidArgument(message.into()));
@@ -60,20 +67,15 @@ fn explain_missing_savepoint(error: Error) -> Error {
 }
 
 impl GuardedTransaction<MySql> for MySqlGuardedTx {
-    async fn commit(mut self) -> Result<(), Error> {
+    async fn commit(self) -> Result<(), Error> {
         if !self.commit_checks.is_empty() {
             return self.commit_in_cluster().await;
         }
-        taken(self.session.as_mut())
-            .end(&[ASSERT_OPEN, "COMMIT"])
-            .await
-            .map_err(explain_missing_savepoint)?;
-        self.session = None;
-        Ok(())
+        self.end(&[ASSERT_OPEN, "COMMIT"]).await.map_err(explain_missing_savepoint)
     }
 
-    async fn rollback(mut self) -> Result<(), Error> {
-        FinishOnDrop::new(taken(self.session.take()).roll_back()).await
+    async fn rollback(self) -> Result<(), Error> {
+        self.end(&["ROLLBACK"]).await
     }
 }
 

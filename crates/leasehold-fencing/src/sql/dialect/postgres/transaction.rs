@@ -1,7 +1,7 @@
 //! A fenced transaction in PostgreSQL.
 //!
-//! A failed statement leaves the transaction open and aborted, so only sqlx can end it early. It does so if the start of
-//! a savepoint fails or is cancelled.
+//! A failed statement leaves the transaction open and aborted, but sqlx rolls it back if the start of a savepoint fails or
+//! is cancelled.
 //!
 //! No session setting guards against that, because behind `PgBouncer` it would reach other clients.
 

@@ -90,8 +90,7 @@ impl Statements for Sqlite {
         connection: PoolConnection<Self>,
         requests: &[Request<Self>],
     ) -> Result<Begun<Self>, Error> {
-        let tx = Self::begin(connection, requests[0].isolation, requests[0].timeout).await?;
-        Ok(Begun::with_locked_marks(SqliteGuardedTx::new(tx).await?, requests).await)
+        Ok(Begun::with_locked_marks(SqliteGuardedTx::begin(connection).await?, requests).await)
     }
 
     async fn yield_to_claims(request: &Request<Self>) {

@@ -6,8 +6,9 @@
 
 use std::ops::{Deref, DerefMut};
 
+use sqlx::pool::PoolConnection;
 use sqlx::sqlite::SqliteTransactionManager;
-use sqlx::{Connection as _, Error, Sqlite, SqliteConnection, Transaction};
+use sqlx::{Error, SqlStr, Sqlite, SqliteConnection, Transaction, raw_sql};
 use sqlx_core::transaction::TransactionManager as _;
 
 use crate::sql::dialect::traits::{GuardedTransaction, ended_early, taken};
@@ -17,8 +18,9 @@ use crate::sql::finish_on_drop::FinishOnDrop;
 pub struct SqliteGuardedTx(Option<Transaction<'static, Sqlite>>);
 
 impl SqliteGuardedTx {
-    pub(super) async fn new(tx: Transaction<'static, Sqlite>) -> Result<Self, Error> {
-        let mut guarded = Self(Some(tx));
+    pub(super) async fn begin(connection: PoolConnection<Sqlite>) -> Result<Self, Error> {
+        let begin = SqlStr::from_static("BEGIN IMMEDIATE; SAVEPOINT leasehold_guard");
+        let mut guarded = Self(Some(Transaction::begin(connection, Some(begin)).await?));
         guarded.lock_handle().await?.set_commit_hook(|| false);
         Ok(guarded)
     }
@@ -37,11 +39,16 @@ async fn remove_hook(connection: &mut SqliteConnection) -> Result<(), Error> {
 }
 
 impl GuardedTransaction<Sqlite> for SqliteGuardedTx {
-    /// SQLite rejects a `COMMIT` after an automatic rollback. But if the caller has begun a nested
-    /// transaction since, sqlx has reset its nesting depth and would report success.
+    /// The savepoint shows that this is still the fenced transaction, and not one that a later statement has begun. Dropping `tx`
+    /// tells sqlx that it has ended.
     async fn commit(self) -> Result<(), Error> {
-        let tx = self.into_unguarded().await?;
-        if tx.is_in_transaction() { tx.commit().await } else { Err(ended_early()) }
+        let mut tx = self.into_unguarded().await?;
+        match raw_sql("RELEASE leasehold_guard; COMMIT").execute(&mut *tx).await {
+            Err(Error::Database(error)) if error.message().starts_with("no such savepoint") => {
+                Err(ended_early())
+            }
+            result => result.map(drop),
+        }
     }
 
     async fn rollback(self) -> Result<(), Error> {
