@@ -1,6 +1,10 @@
 //! The duration parser. Its errors never quote the input, which may be a misplaced secret.
+//!
+//! jiff's parsers do not fit: they refuse `1.5d`, and give months and years no length without a date.
 
 use std::time::Duration;
+
+const DAY: Duration = Duration::from_hours(24);
 
 const MALFORMED: &str = "expected a number and a unit (ms, s, m, h, d), for example 30s or 500ms";
 const OUT_OF_RANGE: &str = "the number is out of range";
@@ -43,8 +47,6 @@ fn iso_8601(text: &str) -> Result<Duration, &'static str> {
 }
 
 /// Adds up one or more pairs of a number and a unit that passes `check`.
-///
-/// humantime gets one pair at a time, because it reads `1 5s` as 15 s and can panic when a sum overflows.
 fn sum(mut text: &str, check: impl Fn(&str) -> Result<(), &'static str>) -> Result<Duration, &'static str> {
     let mut total = Duration::ZERO;
     loop {
@@ -54,17 +56,45 @@ fn sum(mut text: &str, check: impl Fn(&str) -> Result<(), &'static str>) -> Resu
             return Err(MALFORMED);
         }
         check(unit)?;
-        let pair = format!("0{number}{}", unit.to_ascii_lowercase());
-        let part = humantime::parse_duration(&pair).map_err(|error| match error {
-            humantime::DurationError::NumberOverflow => OUT_OF_RANGE,
-            _ => MALFORMED,
-        })?;
+        let part = multiply(number, unit_length(unit).ok_or(MALFORMED)?)?;
         total = total.checked_add(part).ok_or(OUT_OF_RANGE)?;
         if rest.is_empty() {
             return Ok(total);
         }
         text = rest;
     }
+}
+
+fn unit_length(unit: &str) -> Option<Duration> {
+    Some(match unit.to_ascii_lowercase().as_str() {
+        "ns" | "nsec" | "nanos" => Duration::from_nanos(1),
+        "us" | "µs" | "usec" => Duration::from_micros(1),
+        "ms" | "msec" | "millis" => Duration::from_millis(1),
+        "s" | "sec" | "secs" | "second" | "seconds" => Duration::from_secs(1),
+        "m" | "min" | "mins" | "minute" | "minutes" => Duration::from_mins(1),
+        "h" | "hr" | "hrs" | "hour" | "hours" => Duration::from_hours(1),
+        "d" | "day" | "days" => DAY,
+        "w" | "wk" | "wks" | "week" | "weeks" => DAY * 7,
+        "month" | "months" => DAY * 3_044 / 100,
+        "y" | "yr" | "yrs" | "year" | "years" => DAY * 36_525 / 100,
+        _ => return None,
+    })
+}
+
+/// Multiplies `unit` by a number that consists of digits and points. The result must be whole nanoseconds.
+fn multiply(number: &str, unit: Duration) -> Result<Duration, &'static str> {
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
+    if fraction.is_empty() || fraction.contains('.') {
+        return Err(MALFORMED);
+    }
+    let times_unit = |digits| format!("0{digits}").parse::<u128>().ok()?.checked_mul(unit.as_nanos());
+    let product = || {
+        let scale = 10_u128.checked_pow(fraction.len().try_into().ok()?)?;
+        let fraction = times_unit(fraction).filter(|nanos| nanos.is_multiple_of(scale))? / scale;
+        let nanos = times_unit(whole)?.checked_add(fraction)?;
+        (nanos <= Duration::MAX.as_nanos()).then(|| Duration::from_nanos_u128(nanos))
+    };
+    product().ok_or(OUT_OF_RANGE)
 }
 
 /// Splits off the leading characters that match, and drops the white space after them.

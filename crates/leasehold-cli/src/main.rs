@@ -42,6 +42,7 @@ cfg_select! {
         mod platform;
         mod redact;
         mod retry;
+        mod rfc3339;
         mod runtime;
         mod settings;
         mod slot_name;

@@ -8,6 +8,7 @@ use leasehold::JobStatus;
 use tracing::warn;
 
 use crate::log::SCHEDULE;
+use crate::rfc3339;
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -19,7 +20,7 @@ pub(crate) const MIN_RETENTION: Duration = DAY.saturating_mul(7);
 /// A job without a schedule keeps its names, which it may share with programs that use the library.
 pub(crate) fn occurrence(text: &str, job: Option<&JobStatus>) -> Option<String> {
     let time = parse(text).filter(|time| *time >= UNIX_EPOCH);
-    let name = time.map(|time| humantime::format_rfc3339(time).to_string());
+    let name = time.map(rfc3339::slot_name);
     let recorded = job.and_then(|job| job.schedule().zip(job.zone()));
     let Some((expression, zone)) = recorded.filter(|(expression, _)| !expression.starts_with("every "))
     else {
@@ -54,7 +55,7 @@ pub(crate) fn occurrence(text: &str, job: Option<&JobStatus>) -> Option<String> 
 /// Returns how long the occurrence `name` stays closed: until a day after the next one, and at least [`MIN_RETENTION`].
 pub(crate) fn retention(name: &str, job: Option<&JobStatus>) -> Duration {
     let until_next = || {
-        let next = job?.cron_schedule()?.next_after(humantime::parse_rfc3339(name).ok()?)?;
+        let next = job?.cron_schedule()?.next_after(rfc3339::parse(name)?)?;
         next.duration_since(job?.read_at()).ok()
     };
     (until_next().unwrap_or_default() + DAY).clamp(MIN_RETENTION, DAY * 3660)

@@ -8,8 +8,8 @@ use std::time::{Duration, SystemTime};
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr as _;
 
-use crate::duration;
 use crate::exit::{self, Failure};
+use crate::{duration, rfc3339};
 
 /// Whether a terminal might interpret `c`: C0 and C1 control characters (C1 has a one-character CSI), Unicode
 /// line separators, and bidirectional formatting marks.
@@ -112,17 +112,16 @@ pub(crate) fn format_duration(duration: Duration) -> String {
     }
 }
 
-/// Formats a time from the server in RFC 3339 format, which ends with the year 9999.
+/// Formats a time in RFC 3339 format, which ends with the year 9999.
 pub(crate) fn timestamp(time: SystemTime) -> String {
-    let latest = SystemTime::UNIX_EPOCH + Duration::from_secs(253_402_300_799);
-    humantime::format_rfc3339_millis(time.min(latest)).to_string()
+    rfc3339::format(time, 3)
 }
 
 /// Returns the current date and time in RFC 3339 format.
 pub(crate) fn wall_clock() -> String {
     #[expect(clippy::disallowed_methods, reason = "used only for display")]
     let now = SystemTime::now();
-    humantime::format_rfc3339_millis(now).to_string()
+    timestamp(now)
 }
 
 /// Parses a duration from the command line, the environment or the configuration file.

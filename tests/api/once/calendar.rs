@@ -159,7 +159,7 @@ on_both! {
         // The scripts convert dates themselves, so this covers each month of a leap year.
         for month in 1..=12 {
             let due = format!("2032-{month:02}-01T00:00:00Z");
-            let second_before = humantime::format_rfc3339(time(&due) - Duration::from_secs(1)).to_string();
+            let second_before = jiff::Timestamp::try_from(time(&due) - Duration::from_secs(1)).unwrap().to_string();
             calendar.set(&format!("2032-{month:02}-01T12:00:00Z")).await;
             for slot in [cron("0 0 * * *", "UTC"), Slot::every(DAY).unwrap()] {
                 fail(&lock, &slot, "no mail").await;

@@ -13,7 +13,7 @@ pub(super) fn cron(expression: &str, zone: &str) -> Slot {
 }
 
 pub(super) fn time(text: &str) -> std::time::SystemTime {
-    humantime::parse_rfc3339(text).unwrap()
+    text.parse::<jiff::Timestamp>().unwrap().try_into().unwrap()
 }
 
 pub(super) async fn status(lock: &Lock) -> JobStatus {

@@ -75,7 +75,7 @@ async fn register_occurrence(setup: &mut Setup) -> String {
         // If that time passed before the registration, the job is due only tomorrow.
         if job.next_occurrence() == Some(due) {
             setup.set("SCHEDULE", expression);
-            return humantime::format_rfc3339_seconds(due).to_string();
+            return format!("{:.0}", jiff::Timestamp::try_from(due).unwrap());
         }
     }
     panic!("every registration was too late");

@@ -323,7 +323,7 @@ pub(crate) struct Pause {
 /// The command prints times with milliseconds, but the slot of an occurrence has none.
 fn parse_slot(text: &str) -> Result<String, &'static str> {
     match text.strip_suffix(".000Z") {
-        Some(seconds) if humantime::parse_rfc3339(text).is_ok() => Ok(format!("{seconds}Z")),
+        Some(seconds) if crate::rfc3339::parse(text).is_some() => Ok(format!("{seconds}Z")),
         _ => value::key_part(text),
     }
 }

@@ -23,6 +23,38 @@ fn reads_each_unit_as_itself() {
 }
 
 #[test]
+fn every_spelling_of_a_unit_has_its_length() {
+    for (units, nanos) in [
+        ("ns nsec nanos", 1),
+        ("us µs usec", 1_000),
+        ("ms msec millis", 1_000_000),
+        ("s sec secs second seconds", 1_000_000_000),
+        ("m min mins minute minutes", 60_000_000_000),
+        ("h hr hrs hour hours", 3_600_000_000_000),
+        ("d day days", 86_400_000_000_000),
+        ("w wk wks week weeks", 604_800_000_000_000),
+        ("month months", 2_630_016_000_000_000),
+        ("y yr yrs year years", 31_557_600_000_000_000),
+    ] {
+        for unit in units.split(' ') {
+            assert_eq!(parse(&format!("1{unit}")), Ok(Duration::from_nanos(nanos)), "{unit}");
+        }
+    }
+}
+
+#[test]
+fn a_number_is_exact_or_refused() {
+    assert_eq!(parse("1.05d"), Ok(Duration::from_mins(1_512)));
+    assert_eq!(parse("18446744073709551615.999999999s"), Ok(Duration::MAX));
+    for text in ["1.5ns", "18446744073709551616s", "99999999999999999999999999999y"] {
+        assert_eq!(parse(text), Err(OUT_OF_RANGE), "{text}");
+    }
+    for text in ["1.s", "1.2.3s"] {
+        assert_eq!(parse(text), Err(MALFORMED), "{text}");
+    }
+}
+
+#[test]
 fn refuses_ambiguous_and_malformed_input() {
     for text in ["5M", "5 M", "1H30M"] {
         assert_eq!(parse(text), Err(AMBIGUOUS), "{text}");
@@ -54,13 +86,6 @@ proptest! {
         ] {
             prop_assert_eq!(parse(&text), Ok(Duration::from_secs(seconds)), "{}", text);
         }
-    }
-
-    #[test]
-    fn lower_case_units_mean_what_they_mean_to_humantime(
-        text in r"([0-9]{1,6}(\.[0-9]{1,3})? ?(ns|us|µs|ms|s|sec|m|min|h|d|w|months|y) ?){1,3}",
-    ) {
-        prop_assert_eq!(parse(&text).ok(), humantime::parse_duration(&text).ok());
     }
 
     #[test]

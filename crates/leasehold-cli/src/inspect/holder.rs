@@ -5,6 +5,8 @@ use std::time::Duration;
 use leasehold::{Remaining, SeenHold};
 use serde::Serialize;
 
+use crate::text::timestamp;
+
 /// The JSON output for one hold of a read-write lock, semaphore or numbered permit. Fields may be added but never
 /// removed.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
@@ -37,7 +39,7 @@ impl Holder {
             host: holder.host().map(str::to_owned),
             process: holder.process(),
             token: Some(holder.token()),
-            since: holder.since().map(|since| humantime::format_rfc3339_millis(since).to_string()),
+            since: holder.since().map(timestamp),
             held_ms: holder.held_for().map(millis),
             lease_ms: holder.lease().map(millis),
             remaining_ms: match hold.remaining() {

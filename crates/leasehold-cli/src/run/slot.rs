@@ -13,6 +13,7 @@ use crate::acquire::{self, AcquireOutcome, CONNECT_RETRY_DELAY};
 use crate::args::{Retries, Run, SlotOptions, UNLIMITED};
 use crate::exit::{self, Failure};
 use crate::log::SCHEDULE;
+use crate::rfc3339;
 use crate::settings::Settings;
 use crate::signals::{Signals, next_fatal};
 use crate::slot_name;
@@ -193,7 +194,7 @@ fn refused(run: &Run, error: leasehold::Error) -> Result<Entry, Failure> {
 
 fn warn_of_late_start(name: &str, success: &Success, waited: Duration) {
     if let Some(slot) = success.slot_name()
-        && let Ok(occurrence) = humantime::parse_rfc3339(&slot)
+        && let Some(occurrence) = rfc3339::parse(&slot)
         && let Ok(late) = (success.finished_at() + success.age()).duration_since(occurrence)
         && late > LATE_START + waited
     {

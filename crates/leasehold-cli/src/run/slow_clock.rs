@@ -10,6 +10,7 @@ use tracing::warn;
 
 use crate::args::Run;
 use crate::log::SCHEDULE;
+use crate::rfc3339;
 use crate::text::format_duration;
 
 /// How far the server's clock may be from the occurrence. A job that is due this often never waits.
@@ -51,7 +52,7 @@ pub(super) async fn wait(
         "the server's clock is {} behind this host's, so {} {action} {}; synchronize the clocks",
         format_duration(between(server_time, host_time)),
         run.name,
-        humantime::format_rfc3339_seconds(occurrence),
+        rfc3339::format(occurrence, 0),
     );
     if waits {
         // After an outage, the check of the slot reports the error.

@@ -1,6 +1,7 @@
 //! `run` with a slot, against a server whose calendar is moved.
 
 use std::process::Stdio;
+use std::time::SystemTime;
 
 use leasehold_testkit::{Clock, Server};
 use rustix::process::Signal;
@@ -8,6 +9,10 @@ use serde_json::Value;
 use tokio::process::{Child, Command};
 
 use crate::support::{Output, client, execute, inspectable, leasehold, pid, read_until, send, wait_for_exit};
+
+pub(crate) fn parse_time(text: &str) -> SystemTime {
+    text.parse::<jiff::Timestamp>().unwrap().try_into().unwrap()
+}
 
 pub(crate) struct Calendar {
     pub(crate) server: Server,
@@ -20,7 +25,7 @@ impl Calendar {
     }
 
     pub(crate) async fn set(&self, time: &str) {
-        self.clock.set(&self.server, humantime::parse_rfc3339(time).unwrap()).await;
+        self.clock.set(&self.server, parse_time(time)).await;
     }
 
     /// Returns a quiet `run` of the job `report`. Its lease outlasts any step of the clock within a day.

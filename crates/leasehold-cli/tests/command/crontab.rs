@@ -6,6 +6,7 @@ use std::path::Path;
 use leasehold_testkit::{Server, eventually};
 use rustix::process::Signal;
 
+use crate::calendar::parse_time;
 use crate::support::{
     Output, TIMEOUT, client, execute, leasehold, pid, read_until, send, temp_dir, unconfigured,
     wait_for_exit, wrapper,
@@ -141,7 +142,7 @@ async fn a_new_line_that_cannot_start_is_failed_with_its_latest_cause() {
 #[tokio::test]
 async fn a_nightly_job_whose_script_is_removed_is_failed_and_can_be_retried() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
-    let night = |day: u8| humantime::parse_rfc3339(&format!("2031-05-{day}T02:05:00Z")).unwrap();
+    let night = |day: u8| parse_time(&format!("2031-05-{day}T02:05:00Z"));
     let script = temp_dir("crontab-removed").join("report");
     let line = ["-q", "run", "a", "--cron=0 2 * * *", "--tz=UTC", script.to_str().unwrap()];
     let install = || write_file(&script, "#!/bin/sh\necho $LOCK_ATTEMPT\n", 0o755);
@@ -214,18 +215,17 @@ async fn a_job_that_one_host_cannot_start_is_running_while_another_host_runs_tha
 #[tokio::test]
 async fn cron_records_an_occurrence_that_cannot_start_and_does_not_run_it_too_late() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
-    let time = |text| humantime::parse_rfc3339(text).unwrap();
     let lock = client(&server).await.lock("a").unwrap();
     let script = temp_dir("crontab-unstarted").join("script");
     write_file(&script, "#!/usr/bin/env nonesuch\n", 0o755);
-    clock.set(&server, time("2031-05-10T01:00:00Z")).await;
+    clock.set(&server, parse_time("2031-05-10T01:00:00Z")).await;
     let arguments = ["cron", "a", "0 2 * * *", "--tz=UTC", script.to_str().unwrap()];
     let mut cron = leasehold(&server, &arguments).spawn().unwrap();
     read_until(&mut cron.stderr, "skips a for now").await;
     eventually("the job is recorded", TIMEOUT, async || lock.job_status().await.unwrap().is_some()).await;
     expect(&server, &["jobs", "a"], 0).await;
 
-    clock.set(&server, time("2031-05-10T14:00:00Z")).await;
+    clock.set(&server, parse_time("2031-05-10T14:00:00Z")).await;
     eventually("the job is failed, and not overdue", TIMEOUT, async || {
         lock.job_status().await.unwrap().is_some_and(|job| job.is_failed() && !job.is_overdue())
     })
@@ -243,7 +243,7 @@ async fn cron_records_an_occurrence_that_cannot_start_and_does_not_run_it_too_la
 async fn retry_of_an_earlier_occurrence_names_force() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
     for time in ["2031-05-10T02:00:00Z", "2031-05-11T02:00:00Z"] {
-        clock.set(&server, humantime::parse_rfc3339(time).unwrap()).await;
+        clock.set(&server, parse_time(time)).await;
         expect(&server, &["run", "a", "--cron=0 2 * * *", "--tz=UTC", "false"], 1).await;
     }
     let slot = "--slot=2031-05-10T02:00:00Z";

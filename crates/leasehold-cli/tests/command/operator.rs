@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 use leasehold::{Client, Guard, Kind};
 use leasehold_testkit::{ACL_RULE, Server, eventually, stats};
 
+use crate::calendar::parse_time;
 use crate::support::{Output, TIMEOUT, client, execute, leasehold, read_until, wait_for_exit};
 
 const LEASE: Duration = Duration::from_secs(600);
@@ -197,7 +198,7 @@ async fn all_of_many_holders_are_read_in_pages_and_reached() {
 async fn occurrence_that_is_run_by_its_name_stays_closed_until_the_next() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
     let timer = ["run", "a", "--cron=@yearly", "--tz=UTC", "false"];
-    clock.set(&server, humantime::parse_rfc3339("2031-01-01T00:00:00Z").unwrap()).await;
+    clock.set(&server, parse_time("2031-01-01T00:00:00Z")).await;
     expect(&server, server.prefix(), &timer, 1).await;
     expect(
         &server,
@@ -206,6 +207,6 @@ async fn occurrence_that_is_run_by_its_name_stays_closed_until_the_next() {
         0,
     )
     .await;
-    clock.set(&server, humantime::parse_rfc3339("2031-12-01T00:00:00Z").unwrap()).await;
+    clock.set(&server, parse_time("2031-12-01T00:00:00Z")).await;
     expect(&server, server.prefix(), &timer, 0).await;
 }

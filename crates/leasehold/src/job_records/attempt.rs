@@ -3,7 +3,8 @@
 use std::fmt;
 use std::time::{Duration, SystemTime};
 
-use super::fixed_slot::{SlotId, timestamp};
+use super::fixed_slot::SlotId;
+use super::rfc3339::timestamp;
 use crate::base::ServerTime;
 use crate::types::busy::ClientHolder;
 

@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
+use super::rfc3339::{self, timestamp};
 use crate::base::ServerTime;
 
 /// How long the record of a job outlasts the time at which the job becomes overdue.
@@ -169,7 +170,7 @@ impl SlotId {
 
     /// Returns the start of a period, or the time of a slot whose name is a timestamp.
     pub(crate) fn scheduled_at(&self) -> Option<SystemTime> {
-        self.period().map(|period| period.start).or_else(|| humantime::parse_rfc3339(&self.name()?).ok())
+        self.period().map(|period| period.start).or_else(|| rfc3339::parse(&self.name()?))
     }
 
     /// Returns the time span that the slot covers, for comparing the order of slots. An occurrence covers one
@@ -203,21 +204,11 @@ impl fmt::Display for SlotId {
     }
 }
 
-/// Formats a period in the largest unit that divides it. humantime would use months of 30.44 days.
+/// Formats a period in the largest unit that divides it.
 fn format_period(period: Duration) -> String {
     let millis = period.as_millis();
     let units = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1_000, "s")];
     let (length, unit) =
         units.into_iter().find(|(length, _)| millis.is_multiple_of(*length)).unwrap_or((1, "ms"));
     format!("{}{unit}", millis / length)
-}
-
-/// Formats a time in UTC as RFC 3339, which ends with the year 9999. It has milliseconds unless it is a whole second.
-pub(crate) fn timestamp(time: SystemTime) -> String {
-    let time = time.clamp(UNIX_EPOCH, UNIX_EPOCH + Duration::from_secs(253_402_300_799));
-    if ServerTime::from(time).0.is_multiple_of(1_000_000) {
-        humantime::format_rfc3339_seconds(time).to_string()
-    } else {
-        humantime::format_rfc3339_millis(time).to_string()
-    }
 }

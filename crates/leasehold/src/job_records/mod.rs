@@ -5,6 +5,7 @@ pub(crate) mod fixed_slot;
 #[cfg(feature = "schedule")]
 pub(crate) mod occurrence;
 mod pause;
+pub(crate) mod rfc3339;
 pub(crate) mod rules;
 mod slot;
 mod status;

@@ -4,7 +4,8 @@ use std::iter::successors;
 use std::time::SystemTime;
 
 use super::attempt::Missed;
-use super::fixed_slot::{NextRun, OVERDUE_AFTER, early_start_limit, timestamp};
+use super::fixed_slot::{NextRun, OVERDUE_AFTER, early_start_limit};
+use super::rfc3339::timestamp;
 use crate::base::ServerTime;
 use crate::calendar::Schedule;
 use crate::types::error::Error;

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::SystemTime;
 
-use super::fixed_slot::timestamp;
+use super::rfc3339::timestamp;
 use crate::base::ServerTime;
 
 /// A time in which a job does not start. See [`Lock::pause_job`](crate::Lock::pause_job) for an example.

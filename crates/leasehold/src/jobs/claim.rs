@@ -5,7 +5,7 @@ use std::time::SystemTime;
 
 use tracing::Level;
 
-use crate::job_records::fixed_slot::timestamp;
+use crate::job_records::rfc3339::timestamp;
 use crate::primitives::Lock;
 
 /// The occurrence that a scheduler has last reached. A clone has reached none, because it is another scheduler.

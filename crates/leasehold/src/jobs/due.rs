@@ -10,6 +10,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use jiff::fmt::friendly::SpanPrinter;
 use tracing::{Level, info};
 
 use super::claim::Claim;
@@ -19,7 +20,7 @@ use super::read::SCHEDULE_LOG;
 use crate::backend::api::{SlotOp, SlotRecords};
 use crate::base::OwnerId;
 use crate::calendar::Schedule;
-use crate::job_records::fixed_slot::timestamp;
+use crate::job_records::rfc3339::timestamp;
 use crate::job_records::{FailedAttempt, JobStatus, Pause, Slot, SlotAttempt, Success, occurrence};
 use crate::primitives::Lock;
 use crate::types::{Error, ErrorKind};
@@ -291,7 +292,7 @@ impl Planner {
     /// Logs that the occurrences in the range `first..next` will not run.
     fn report_too_late(&self, first: SystemTime, next: SystemTime) {
         let name = self.lock.name();
-        let limit = humantime::format_duration(self.max_lateness);
+        let limit = SpanPrinter::new().unsigned_duration_to_string(&self.max_lateness);
         if let Some(missed) = occurrence::between(&self.schedule, first.into(), next.into()) {
             let message =
                 format!("{} missed {missed}; a run may start at most {limit} late", name.escape_debug());

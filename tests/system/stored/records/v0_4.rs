@@ -18,7 +18,7 @@ const JOBS: [&str; 8] =
 const LEAP_DAYS: &str = "0 0 29 2 *";
 
 fn at(time: &str) -> SystemTime {
-    humantime::parse_rfc3339(time).unwrap()
+    time.parse::<jiff::Timestamp>().unwrap().try_into().unwrap()
 }
 
 fn cron(expression: &str) -> Slot {
