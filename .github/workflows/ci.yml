@@ -1,4 +1,4 @@
-# A short check of each change. `.ci/run` is the complete one; see docs/internals/contributing.md.
+# A short check of each change. `.ci/run` has the complete ones; see docs/internals/contributing.md.
 name: CI
 
 on:
@@ -18,7 +18,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           # The upgrade tests build the last release from the history.
           fetch-depth: 0
@@ -44,7 +44,7 @@ jobs:
     env:
       LEASEHOLD_TEST_MINUTES: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
       - run: rustup toolchain install stable --profile minimal && rustup default stable
       # With `--nocapture`, the log also shows the seed of a run that hangs or aborts.
       - run: cargo test --workspace --lib simulation::replay -- --nocapture 2>&1 | tee "$RUNNER_TEMP/seeds.log"
@@ -66,7 +66,7 @@ jobs:
     steps:
       # The crate's guide.md is a symbolic link, which Git for Windows may otherwise check out as a plain file.
       - run: git config --global core.symlinks true
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
       - run: rustup toolchain install stable --profile minimal && rustup default stable
       # The skipped tests start a Redis server. The simulation needs none.
       - run: >-
@@ -82,7 +82,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
       - run: rustup toolchain install stable --profile minimal --component clippy,rustfmt && rustup default stable
       - run: cargo fmt --all -- --check
       - run: cargo clippy --workspace --all-targets --all-features -- -D warnings
@@ -92,7 +92,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
       - uses: EmbarkStudios/cargo-deny-action@v2
         with:
           command: check advisories
