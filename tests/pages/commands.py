@@ -22,7 +22,7 @@ PAGES = ["README.md", "docs/**/*.md", "crates/*/README.md"]
 # The commands that do not run here. Any other command in a block does.
 SKIPPED = [
     r"(\w+=\w+ )*cargo test ",  # .ci/run runs all tests.
-    r"cargo run (--release )?-p benches ",  # These need an idle machine. CI_FULL=1 runs a short report.
+    r"cargo run (--release )?-p benches ",  # These need an idle machine.
     r"hyperfine ",
     r"cargo install ",  # .ci/consumers
     r"crates/leasehold-cli/dist/build|docker build ",  # .ci/run and .ci/image
@@ -110,8 +110,8 @@ def run_block(lines: list[str], leasehold: str, directory: Path) -> None:
 
 
 def example_command(command: str) -> str:
-    """Only the full run builds the library again for an example's extra features. The workspace's build has them."""
-    if "--features" in command and os.environ.get("CI_FULL") != "1":
+    """Only `.ci/run platforms` builds the library again for an example's features. The workspace's build has them."""
+    if "--features" in command:
         return re.sub(r" (-p|--features) \S+", "", command)
     return " ".join([command, *UNOPTIMIZED])
 

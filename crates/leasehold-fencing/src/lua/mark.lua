@@ -18,7 +18,7 @@ end
 -- the key holds other data.
 local function read_field(key, failure)
   local function refuse()
-    -- Repeats GET, because servers differ in how they report an error that a script raises by itself.
+    -- Repeats GET, because servers differ in how they report an error that a script raises.
     return redis.call('GET', key)
   end
   local function require_permissions(commands)

@@ -1,4 +1,4 @@
-//! Decides when a fence prunes its scope by itself, and does so in the background.
+//! Decides when a fence prunes its scope automatically, and does so in the background.
 //!
 //! A prune reads every mark in the scope, so two limits keep it rare:
 //!

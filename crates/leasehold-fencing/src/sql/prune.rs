@@ -27,7 +27,7 @@ const BACKGROUND_TIMEOUT: Duration = Duration::from_secs(5);
 impl<DB: Dialect> SqlFence<DB> {
     /// Deletes the marks in this fence's scope whose tokens were issued more than `age` ago, and returns their number.
     ///
-    /// The fence does this [by itself](Self#old-marks) with an age of 400 days. Call it to delete marks sooner, or if
+    /// The fence does this [automatically](Self#old-marks) with an age of 400 days. Call it to delete marks sooner, or if
     /// the fence is used only for [`check`](Self::check).
     ///
     /// It keeps these marks:
@@ -111,7 +111,7 @@ impl<DB: Dialect> SqlFence<DB> {
     /// the lock.
     ///
     /// Name the locks that can be held for long, in every fence whose scope covers them, because each fence also prunes
-    /// [by itself](Self#old-marks). For a call of [`prune`](Self::prune), you can also pass the keys of all locks that are
+    /// [automatically](Self#old-marks). For a call of [`prune`](Self::prune), you can also pass the keys of all locks that are
     /// held at the moment, from the lock client's `list`, to a clone of the fence.
     ///
     /// # Examples
