@@ -13,13 +13,13 @@ async fn reentrant_lock(server: &Server) -> Lock {
     client_builder(server).reentrant().connect().await.unwrap().lock("report").unwrap()
 }
 
-/// Returns everything that is stored about the job, without the time of the read.
+/// Returns everything that is stored about the job, without the times of the read.
 async fn job_records(lock: &Lock) -> String {
     let records = format!("{:#?}", (status(lock).await, lock.last_success().await.unwrap()));
     let mut lines = records.lines();
     let mut kept = Vec::new();
     while let Some(line) = lines.next() {
-        if line.contains("read_at") {
+        if line.contains("read_at") || line.contains("observed_at") {
             lines.next();
         } else {
             kept.push(line);
