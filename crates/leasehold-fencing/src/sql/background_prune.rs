@@ -46,11 +46,12 @@ impl<DB: Dialect> SqlFence<DB> {
         if !may_start_prune(token) {
             return;
         }
-        let (table, scope) = (self.context.table.to_string(), self.scope.clone());
-        if !History::with(pool, |history| history.start(table, scope, Instant::now())) {
+        let table = self.context.table.to_string();
+        if !History::with(pool, |history| history.start(table, self.scope.clone(), Instant::now())) {
             return;
         }
-        let (fence, pool) = (self.clone(), pool.clone());
+        let fence = self.clone();
+        let pool = pool.clone();
         // Dropping it starts the work on any runtime, in a task or thread that does not keep the program from exiting.
         drop(FinishOnDrop::new(async move {
             match fence.prune_in_background(&pool).await {
@@ -78,8 +79,8 @@ impl<DB: Dialect> SqlFence<DB> {
             tracing::warn!(
                 scope = ?self.scope,
                 error,
-                "cannot prune old marks, so fence_mark keeps growing; fencing still works, and pruning needs the \
-                 DELETE privilege on the table"
+                "cannot prune old marks, but fencing still works; if the database has denied permission, grant \
+                 DELETE on fence_mark"
             );
         }
     }

@@ -132,6 +132,9 @@ const MAX_NAME_BYTES: usize = 1024;
 /// - A process starts at most one prune a day for each pool, table and scope.
 /// - The prune borrows one of the pool's connections for each batch of at most 5,000 marks, and pauses after it. In SQLite,
 ///   it takes the write lock only to delete, and does not wait for that lock.
+/// - A batch locks only the marks that it deletes, and the floors, which claims read without a lock. If the process freezes
+///   during a batch, PostgreSQL ends its session after 5 s. The other databases treat it like any
+///   [frozen transaction](crate::FencedTx#stale-holders).
 /// - It stops when the pool is closed or the program exits, and the next one starts over. A program that exits right
 ///   after its work, or that runs its tokio runtime only during calls of `block_on`, should call `prune` itself.
 /// - If it fails, for example without the `DELETE` privilege, the fence keeps working. It logs a warning, and does not

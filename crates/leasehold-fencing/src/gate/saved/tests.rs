@@ -8,7 +8,7 @@ use futures_util::FutureExt as _;
 use super::DAY;
 use crate::{FenceError, Gate, Mark, Token, Verdict};
 
-/// In September 2020. A gate's time never passes the system clock, so the tests play in the past.
+/// In September 2020. A gate's time never passes the system clock, so the tests use an earlier time.
 const START: u64 = 1_600_000_000_000_000;
 
 fn token(resource: &str, day: u64) -> Token {
