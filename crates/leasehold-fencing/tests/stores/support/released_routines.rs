@@ -64,8 +64,16 @@ pub(crate) const V0_15: Release = Release {
     ..V0_14
 };
 
+/// Version 6 of PostgreSQL's functions.
+const V0_16: Release = Release {
+    version: "0.16.0",
+    postgres_version: 6,
+    postgres: include_str!("released/0.16.0/postgres_fence_check.sql"),
+    ..V0_14
+};
+
 /// Each release that changed a routine, oldest first. Entries are only ever added.
-pub(crate) const RELEASES: &[Release] = &[V0_5, V0_6, V0_7, V0_14, V0_15];
+pub(crate) const RELEASES: &[Release] = &[V0_5, V0_6, V0_7, V0_14, V0_15, V0_16];
 
 pub(crate) trait ReleasedRoutines {
     /// Replaces the installed routines with those of `release`.
@@ -117,6 +125,10 @@ fn released_routines_are_intact() {
         "8baeac83dadeb33354e8356a2c6172c6e04f9bb4",
         // 0.15.0
         "f4d3d10e5a5de5accbed7022dc99d0caa587b3f2",
+        "deee3cd5edec77f7380c78974e71fc2e5ea86a60",
+        "8baeac83dadeb33354e8356a2c6172c6e04f9bb4",
+        // 0.16.0
+        "dd7084adda19cc6f6af26340d4a62402846a8ea2",
         "deee3cd5edec77f7380c78974e71fc2e5ea86a60",
         "8baeac83dadeb33354e8356a2c6172c6e04f9bb4",
     ];
