@@ -40,12 +40,11 @@ impl Log {
     #[track_caller]
     fn assert_work_in_span(&self, lock: &str) {
         let log = self.take();
-        // A scheduler and a leader log their start first.
-        let starts = ["the next occurrence of cron", "elected as the leader"];
-        let first =
-            log.split_once('\n').filter(|(first, _)| starts.iter().any(|start| first.starts_with(start)));
-        let line = first.map_or(&*log, |(_, rest)| rest);
-        let line = line.split("the term as the leader has ended").next().unwrap();
+        // A scheduler logs its start, and a leader logs the start and the end of its term.
+        let events =
+            ["the next occurrence of cron", "elected as the leader", "the term as the leader has ended"];
+        let is_event = |line: &&str| events.iter().any(|event| line.starts_with(event));
+        let line: String = log.split_inclusive('\n').filter(|line| !is_event(line)).collect();
         let token = line.trim_end().rsplit(' ').next().unwrap();
         assert_eq!(line, format!("hold{{lock={lock:?} token={token}}}: working with {token}\n"));
     }

@@ -1,4 +1,4 @@
-//! Tests the pruning that a fence starts by itself.
+//! Tests the pruning that a fence starts automatically.
 
 use std::time::Duration;
 
@@ -128,7 +128,8 @@ async fn prune_shares_a_pool_of_one_connection_and_stops_when_it_is_closed() {
         let warnings = Warnings::capture();
         admin.insert("orders:old", MARKS, 401).await;
         let pool = pool_of(1, &admin).await;
-        let (fence, token) = (SqlFence::new("orders"), starter("orders:new"));
+        let fence = SqlFence::new("orders");
+        let token = starter("orders:new");
         // The pool serves its waiters in order, so transactions and batches alternate.
         eventually("a batch is deleted between two transactions", PATIENCE, async || {
             fence.begin(&pool, &token).await.unwrap().commit().await.unwrap();

@@ -1,6 +1,6 @@
 //! However a fenced transaction ends, the next user of its connection is not affected.
 
-use leasehold_fencing::{MySqlFence, PgFence, SqliteFence};
+use leasehold_fencing::{FenceError, MySqlFence, PgFence, SqliteFence};
 use leasehold_testdb::databases;
 use leasehold_testdb::tokens::{token, unique_name};
 use sqlx::pool::PoolOptions;
@@ -14,6 +14,8 @@ const SEED: u64 = 1;
 const ROUNDS: u64 = 1_000;
 /// More than the polls of a whole transaction.
 const MAX_POLLS: u64 = 24;
+/// About one round in 30 commits with no event and no limit on its polls.
+const MIN_COMMITS: u64 = 20;
 
 /// What happens in the transaction before its end.
 #[derive(Debug, Clone, Copy)]
@@ -52,6 +54,7 @@ macro_rules! check_random_ends {
                 !raw_sql(AssertSqlSafe(select)).fetch_all(observer).await.unwrap().is_empty()
             };
             let fences = $fences;
+            let mut commits = 0;
             for round in 0..ROUNDS {
                 let fence = rng.choice(&fences).unwrap();
                 let events = [Nothing, FailedStatement, CancelledStatement, CancelledSavepoint, EarlyEnd];
@@ -60,7 +63,11 @@ macro_rules! check_random_ends {
                 let polls = if rng.bool() { rng.u64(1..MAX_POLLS) } else { u64::MAX };
                 let case = format!("round {round}: {event:?} and {end:?} within {polls} polls");
                 let transaction = async {
-                    let mut tx = fence.begin(&single, &token(&name, 1 + round / 3, 1)).await.ok()?;
+                    let mut tx = match fence.begin(&single, &token(&name, 1 + round / 3, 1)).await {
+                        // A sequential fence loses its claim if the hold's first transaction is rolled back.
+                        Err(FenceError::NoClaim { .. }) => return None,
+                        result => result.expect(&case),
+                    };
                     raw_sql(insert(2 * round)).execute(&mut *tx).await.expect(&case);
                     match event {
                         Nothing => {}
@@ -84,7 +91,9 @@ macro_rules! check_random_ends {
                 if result.is_some() || end != End::Commit {
                     assert_eq!(is_stored(2 * round).await, end == End::Commit, "{case}");
                 }
+                commits += u64::from(result.is_some() && end == End::Commit);
             }
+            assert!(commits >= MIN_COMMITS, "only {commits} rounds have committed");
             single.close().await;
         }
     };
