@@ -40,8 +40,8 @@ impl AnyClient {
         self.0.named(name, Kind::Lock)
     }
 
-    /// Cancels all waits, ends all holds and disconnects, taking at most `within`. This also closes the client
-    /// from which this one was converted.
+    /// Asks work to stop, waits for it, releases all locks and disconnects, taking at most `within`. This also closes the
+    /// client from which this one was converted.
     ///
     /// # Cancel safety
     ///

@@ -84,7 +84,7 @@ impl QuorumClient {
         self.0.named(name, Kind::Lock)
     }
 
-    /// Cancels all waits, ends all holds and disconnects, taking at most `within`.
+    /// Asks work to stop, waits for it, releases all locks and disconnects, taking at most `within`.
     ///
     /// # Cancel safety
     ///
