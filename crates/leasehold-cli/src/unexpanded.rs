@@ -34,7 +34,7 @@ pub(crate) fn check(cli: &Cli, prefix: &str) -> Result<(), Failure> {
         format!("the prefix {VARIABLE}; write its value instead")
     } else if has_comment(unparsed_prefix) {
         "the prefix has a comment, which would be part of the key; systemd and Docker keep a comment after a value, so \
-         move it to a line of its own; if the `#` is meant, set the prefix in the configuration file"
+         move it to a line of its own; if the `#` is meant, move the prefix to the configuration file"
             .to_owned()
     } else if unparsed_prefix.starts_with(['"', '\'']) {
         "the prefix begins with a quote, which would be part of the key; remove the quotes".to_owned()
