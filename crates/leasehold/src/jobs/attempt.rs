@@ -14,7 +14,8 @@ use crate::engine::{self, Record};
 use crate::guard::Held;
 use crate::job_records::attempt::{Retry, bounded_error};
 use crate::job_records::rules::start::Refusal;
-use crate::job_records::{FailedAttempt, SlotAttempt, Success};
+use crate::job_records::{FailedAttempt, JobStatus, SlotAttempt, Success};
+use crate::primitives::Lock;
 use crate::types::busy::ClientHolder;
 use crate::types::{Error, ErrorKind, Phase};
 
@@ -87,18 +88,7 @@ impl OpenSlot {
             // first attempt reports them. The server has not recorded them if some have started after all, and they are
             // then not reported.
             attempt.missed = missed.filter(|missed| attempt.number == 1 && job.missed == Some(*missed));
-            let name = lock.name().escape_debug();
-            if let Some(missed) = attempt.missed {
-                lock.alert(Level::WARN, &format!("{name} missed {missed}"));
-            }
-            // A failure without an error text means that its process never recorded a result, as after a crash, so it
-            // is logged here. `is_failed` excludes an old failure from which the job has recovered.
-            if let Some(crash) =
-                job.last_failure().filter(|failure| job.is_failed() && failure.error.is_none())
-            {
-                let slot = crash.attempt.slot();
-                lock.alert(Level::WARN, &format!("the last run of {name}, for {slot:?}, failed: {crash}"));
-            }
+            report_earlier_runs(lock, &job, &attempt);
             // The attempt is kept, so that it can be recorded as failed later if its result does not reach the server.
             // `resend_failure` skips a failure without an error text, so it is not sent while the work is running.
             let failure = FailedAttempt { attempt: attempt.clone(), error: None, exit_code: None };
@@ -290,5 +280,27 @@ impl OpenSlot {
                 held.lock()
             )))
         }
+    }
+}
+
+/// Logs the losses that no process could report before `attempt` started.
+fn report_earlier_runs(lock: &Lock, job: &JobStatus, attempt: &SlotAttempt) {
+    let name = lock.name().escape_debug();
+    if let Some(missed) = attempt.missed {
+        lock.alert(Level::WARN, &format!("{name} missed {missed}"));
+    }
+    // `is_failed` excludes an old failure from which the job has recovered.
+    let Some(failure) = job.last_failure().filter(|_| job.is_failed()) else { return };
+    let slot = failure.attempt.slot();
+    let is_replaced = attempt.scheduled_at() > failure.attempt.scheduled_at();
+    // A failure without an error text means that its process never recorded a result, as after a crash.
+    if failure.error.is_none() {
+        lock.alert(Level::WARN, &format!("the last run of {name}, for {slot:?}, failed: {failure}"));
+    } else if failure.is_handed_over() && is_replaced {
+        let cause = "a later occurrence was due before another instance could start it";
+        lock.alert(
+            Level::WARN,
+            &format!("the run of {name} for {slot} was handed over, but is lost: {cause}"),
+        );
     }
 }

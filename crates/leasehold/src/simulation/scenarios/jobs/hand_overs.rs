@@ -23,8 +23,12 @@ struct Instance {
 
 impl Instance {
     fn start(fleet: &Fleet, work: Work) -> Self {
+        Self::start_with(fleet, nightly(), work)
+    }
+
+    fn start_with(fleet: &Fleet, slot: Slot, work: Work) -> Self {
         let peer = fleet.scene.lazy_peer("instance", fleet.scene.deployment.builder());
-        let running = fleet.run_loop(peer.client().lock("job").unwrap().scheduler(nightly()).unwrap(), work);
+        let running = fleet.run_loop(peer.client().lock("job").unwrap().scheduler(slot).unwrap(), work);
         peer.process.spawn(async move { running.await.unwrap() });
         Self { client: peer.client().clone(), process: peer.process }
     }
@@ -68,6 +72,29 @@ fn a_run_is_handed_over_twice_among_three_instances() {
         assert!(is_quiet(&fleet.at(13).await));
         assert_eq!((fleet.started.lock().len(), fleet.succeeded.lock().len()), (3, 1));
     });
+}
+
+#[test]
+fn a_handed_over_run_that_the_next_occurrence_replaces_is_reported_once() {
+    for has_standby in [true, false] {
+        Fleet::run(async |fleet| {
+            let start = |work| Instance::start_with(&fleet, cron("* * * * *", 1), work);
+            let old = start(LONG);
+            fleet.at(1).await;
+            if has_standby {
+                start(QUICK);
+                fleet.at(2).await;
+                old.close().await;
+            } else {
+                old.close().await;
+                fleet.at(2).await;
+                start(QUICK);
+            }
+            assert_eq!(fleet.at(4).await.lost_runs(), 1);
+            assert_eq!(fleet.attempts(), "00:01#1 00:02#1 00:03#1 00:04#1");
+            assert_eq!(Trace::current().count("was handed over, but is lost"), 1);
+        });
+    }
 }
 
 #[test]
