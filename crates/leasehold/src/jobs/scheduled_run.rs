@@ -37,7 +37,8 @@ impl Scheduler {
     /// A nested call of `once` that has seen the request uses an attempt of its own slot, so allow that slot several.
     ///
     /// If no instance takes the run within a minute, the job [counts as failed](crate::JobStatus::is_failed). One can still take it
-    /// until the next occurrence. The run is then [lost](crate::JobStatus::lost_runs), and the next one logs that as a warning.
+    /// until the next occurrence is due. From that time, the run is [lost](crate::JobStatus::lost_runs), which the next run logs as
+    /// a warning.
     ///
     /// These runs use their attempt, as any other failure does:
     ///
