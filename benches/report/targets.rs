@@ -51,7 +51,8 @@ const TARGETS: &[Target] = &[
     Target::new("Holds on a small server", [ORDERS, "leasehold, 20,000", "Holds"], AtLeast(1.0))
         .versus("rslock, 20,000")
         .cause("The server also issues a token and checks the queue, so it reaches its limit sooner."),
-    Target::new("Holds after a stall, of 10,000 calls/s", [ORDERS, AFTER_STALL, "Holds"], AtLeast(5_000.0)),
+    Target::new("Holds after a stall, of 10,000 calls/s", [ORDERS, AFTER_STALL, "Holds"], AtLeast(5_000.0))
+        .cause("The server completes no more holds without a stall."),
     Target::new(
         "Seconds until the full rate after that stall",
         [ORDERS, AFTER_STALL, "Full rate after"],
