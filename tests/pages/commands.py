@@ -110,7 +110,7 @@ def run_block(lines: list[str], leasehold: str, directory: Path) -> None:
 
 
 def example_command(command: str) -> str:
-    """Only `.ci/run platforms` builds the library again for an example's features. The workspace's build has them."""
+    """Only `.ci/run consumers` builds the library again for an example's features. The workspace's build has them."""
     if "--features" in command:
         return re.sub(r" (-p|--features) \S+", "", command)
     return " ".join([command, *UNOPTIMIZED])
