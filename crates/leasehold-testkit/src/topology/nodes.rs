@@ -125,10 +125,20 @@ pub(super) async fn replicates(primary: &Server, key: &str, count: usize) -> boo
         return true;
     }
     let mut admin = primary.admin().await;
+    // A write that precedes the first replica does not advance the replication offset. `WAIT` would then count a replica
+    // that comes online, although it has yet to load its snapshot.
+    if !wait_for_replicas(&mut admin, count).await {
+        return false;
+    }
     let write = "redis.call('SET', KEYS[1], '') return redis.call('DEL', KEYS[1])";
     admin.call(&["EVAL", write, "1", key]).await.error().is_none()
-        && matches!(
-            admin.call(&["WAIT", &count.to_string(), "100"]).await,
-            Reply::Int(acknowledged) if usize::try_from(acknowledged).is_ok_and(|n| n >= count)
-        )
+        && wait_for_replicas(&mut admin, count).await
+}
+
+/// Returns whether `count` replicas are online, and acknowledge the connection's writes within 100 ms.
+async fn wait_for_replicas(admin: &mut Admin, count: usize) -> bool {
+    matches!(
+        admin.call(&["WAIT", &count.to_string(), "100"]).await,
+        Reply::Int(acknowledged) if usize::try_from(acknowledged).is_ok_and(|n| n >= count)
+    )
 }
