@@ -9,6 +9,10 @@ use tokio::time::Instant;
 use crate::memory::store_of;
 use crate::topology::is_cluster;
 
+/// Commands that the client's connections may send in the background, including those that are still opening.
+pub const BACKGROUND_COMMANDS: [&str; 6] =
+    ["ping", "info", "auth", "acl|whoami", "client|id", "client|setname"];
+
 /// An unrestricted connection to one server, with queries about its locks.
 pub struct Inspector {
     /// The connection, for arbitrary commands.

@@ -4,17 +4,15 @@ use std::time::Duration;
 
 use leasehold::{Client, ClientBuilder, Error, ErrorKind, Outcome};
 use leasehold_testkit::{Admin, Relay, Server, Stats, stats};
+use leasehold_tests::inspector::BACKGROUND_COMMANDS;
 use leasehold_tests::topology::until_quiet;
 use leasehold_tests::{acquire_free, client, client_builder, client_without_push, ms, redis_only};
 use tokio::time::Instant;
 
-/// Commands that the client's connections may send in the background, including those that are still opening.
-const BACKGROUND: [&str; 6] = ["ping", "info", "auth", "acl|whoami", "client|id", "client|setname"];
-
 /// Returns the calls per command since `before`, without background commands.
 async fn sent_since(admin: &mut Admin, before: &Stats) -> Vec<(String, u64)> {
     let sent = stats(admin).await - before.clone();
-    let real = sent.iter().filter(|(command, _)| !BACKGROUND.contains(command));
+    let real = sent.iter().filter(|(command, _)| !BACKGROUND_COMMANDS.contains(command));
     real.map(|(command, calls)| (command.to_owned(), calls)).collect()
 }
 

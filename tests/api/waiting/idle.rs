@@ -1,7 +1,7 @@
 //! The commands that a recheck runs on the server.
 
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::inspector::Inspector;
+use leasehold_tests::inspector::{BACKGROUND_COMMANDS, Inspector};
 use leasehold_tests::{acquire_free, client_without_push, ms, redis_only};
 
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
@@ -18,10 +18,11 @@ async fn recheck_neither_scans_nor_changes_the_queue() {
     let rechecked = async || inspector.stats().await.of("zrank") >= before.of("zrank") + 3;
     eventually("the waiter rechecks", TIMEOUT, rechecked).await;
     let known = "evalsha eval time cluster|slots pttl hmget hexists hstrlen zscore zcard zrank hget hset hlen \
-                 pexpire exists type info ping";
+                 pexpire exists type";
     for (command, _) in (inspector.stats().await - before).iter() {
         // On Redis 6 the scripts use HDEL as a write without effect.
         let is_probe = command == "hdel" && server.version_number() < (7, 0);
-        assert!(is_probe || known.split(' ').any(|name| name == command), "{command}");
+        let is_background = BACKGROUND_COMMANDS.contains(&command);
+        assert!(is_probe || is_background || known.split(' ').any(|name| name == command), "{command}");
     }
 }
