@@ -90,7 +90,7 @@ async fn forward_requests(
             Some(Fault::ReplySwallowed) => action = ReplyAction::Discard,
             Some(Fault::Delayed(duration)) => sleep(duration).await,
             Some(Fault::Duplicated) => duplicate = true,
-            Some(Fault::PrecededBy(command)) => send_separately(target, &shared.users.admin, &command).await,
+            Some(Fault::PrecededBy(command)) => send_separately(target, &shared.admin, &command).await,
             Some(Fault::Answered(reply)) => (frame, action) = (PING.to_vec(), ReplyAction::Replace(reply)),
         }
         pending.push(action);

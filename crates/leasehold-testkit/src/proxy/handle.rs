@@ -15,6 +15,7 @@ use super::shared::Shared;
 use crate::detour::{Detour, Entrance};
 use crate::runtime;
 use crate::server::Server;
+use crate::user::User;
 
 /// A proxy that injects faults into individual requests and pushes. Dropping it closes its port and connections.
 ///
@@ -47,13 +48,27 @@ impl Proxy {
     /// Starts a proxy that imitates a hosted service. `server` must not use TLS.
     #[must_use]
     pub fn restricted(server: &Server, restrictions: &[Restriction]) -> Self {
-        let (detour, entrances) = Detour::to(server);
+        Self::start(Detour::to(server), server.users().admin.clone(), restrictions)
+    }
+
+    /// Starts a proxy for the `host:port` of a server that the testkit has not started. `password` is that of its default user.
+    #[must_use]
+    pub fn to_address(target: &str, password: &str) -> Self {
+        let admin = User { name: String::new(), password: password.to_owned() };
+        Self::start(Detour::to_address(target), admin, &[])
+    }
+
+    fn start(
+        (detour, entrances): (Detour, Vec<Entrance>),
+        admin: User,
+        restrictions: &[Restriction],
+    ) -> Self {
         let address = entrances[0].address.to_string();
         let shared = Arc::new(Shared {
             restrictions: restrictions.to_vec(),
             rejections: AtomicUsize::new(0),
             accepted: AtomicUsize::new(0),
-            users: server.users().clone(),
+            admin,
             hooks: Hooks::default(),
             cut: watch::Sender::new(()),
         });

@@ -6,7 +6,7 @@ use tokio::sync::watch;
 
 use super::hooks::Hooks;
 use super::restriction::Restriction;
-use crate::user::Users;
+use crate::user::User;
 
 pub(super) struct Shared {
     pub(super) restrictions: Vec<Restriction>,
@@ -15,7 +15,7 @@ pub(super) struct Shared {
     /// The number of connections accepted so far.
     pub(super) accepted: AtomicUsize,
     /// The credentials for commands that the proxy sends on separate connections.
-    pub(super) users: Users,
+    pub(super) admin: User,
     pub(super) hooks: Hooks,
     /// Sending on this channel closes all open connections.
     pub(super) cut: watch::Sender<()>,
