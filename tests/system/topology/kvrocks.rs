@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use leasehold::{Ack, Client, ClientBuilder, ErrorKind, Outcome};
-use leasehold_testkit::{Admin, eventually, skip_optional};
+use leasehold_testkit::{Admin, Fault, Proxy, eventually, skip_optional};
 use leasehold_tests::{Limited, acquire_free, ms, until_push_works, wait_for_waiters};
 use tokio::time::{sleep, timeout};
 
@@ -48,8 +48,18 @@ impl Kvrocks {
         Some(server)
     }
 
+    /// Returns a primary and its replica, which may have yet to connect.
+    async fn start_with_replica() -> Option<(Self, Self)> {
+        let primary = Self::start().await?;
+        let replica = Self::start().await?;
+        let (host, port) = primary.address.split_once(':').unwrap();
+        replica.call(&["CONFIG", "SET", "masterauth", PASSWORD]).await;
+        replica.call(&["SLAVEOF", host, port]).await;
+        Some((primary, replica))
+    }
+
     fn builder(&self) -> ClientBuilder {
-        Client::builder(&format!("redis://:{PASSWORD}@{}", self.address)).lease(Duration::from_secs(600))
+        builder_at(&self.address)
     }
 
     async fn client(&self) -> Client {
@@ -60,6 +70,10 @@ impl Kvrocks {
         let reply = Admin::connect(&self.address, "", PASSWORD).await.unwrap().call(command).await;
         assert_eq!(reply.error(), None);
     }
+}
+
+fn builder_at(address: &str) -> ClientBuilder {
+    Client::builder(&format!("redis://:{PASSWORD}@{address}")).lease(Duration::from_secs(600))
 }
 
 impl Drop for Kvrocks {
@@ -136,16 +150,15 @@ async fn value_of_another_library_is_respected() {
 /// Kvrocks refuses `WAIT` with a count of 0, lists its replicas without a state, and skips writes that change nothing.
 #[tokio::test]
 async fn a_replica_acknowledges_holds() {
-    let (Some(primary), Some(replica)) = (Kvrocks::start().await, Kvrocks::start().await) else { return };
-    let (host, port) = primary.address.split_once(':').unwrap();
-    replica.call(&["CONFIG", "SET", "masterauth", PASSWORD]).await;
-    replica.call(&["SLAVEOF", host, port]).await;
+    let Some((primary, replica)) = Kvrocks::start_with_replica().await else { return };
     let strict = primary.builder().acknowledge(Ack::replicas(1)).connect().await.unwrap();
     let _first = timeout(TIMEOUT, strict.lock("a").unwrap().acquire()).await.unwrap().unwrap();
-    // A replica also acknowledges a write unasked, about once a second.
+    // Without a request, a replica acknowledges only after about 2 s. Kvrocks occasionally sends none, as the next test shows.
+    let mut failures = Vec::new();
     for number in 0..20 {
-        drop(acquire_free(&strict.lock(&number.to_string()).unwrap()).await);
+        failures.extend(strict.lock(&number.to_string()).unwrap().no_wait().acquire().await.err());
     }
+    assert!(failures.len() <= 4, "{failures:?}");
     let default = primary.client().await;
     let _second = acquire_free(&default.lock("b").unwrap()).await;
     eventually("the replica counts", TIMEOUT, async || default.health().await.replicas() == 1).await;
@@ -155,6 +168,24 @@ async fn a_replica_acknowledges_holds() {
     assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
     let _third = acquire_free(&default.lock("d").unwrap()).await;
     assert_eq!(default.health().await.replicas(), 0);
+}
+
+/// Kvrocks asks its replicas for an acknowledgement only if `WAIT` arrives before it has sent them the write.
+#[tokio::test]
+async fn a_late_wait_does_not_end_the_waiting_for_a_replica() {
+    let Some((primary, _replica)) = Kvrocks::start_with_replica().await else { return };
+    let proxy = Proxy::to_address(&primary.address, PASSWORD);
+    let client = builder_at(&proxy.address()).connect().await.unwrap();
+    // A release would be a further write, so the test keeps its guards.
+    let mut guards = vec![acquire_free(&client.lock("first").unwrap()).await];
+    eventually("the replica counts", TIMEOUT, async || client.health().await.replicas() == 1).await;
+    for number in 0..3 {
+        let mut delay = Some(Fault::Delayed(ms(20)));
+        proxy.on_request(move |request| delay.take_if(|_| request.args[0] == b"WAIT"));
+        guards.push(acquire_free(&client.lock(&number.to_string()).unwrap()).await);
+        assert_eq!(client.health().await.replicas(), 1);
+    }
+    assert_eq!(proxy.counts().faults, 3);
 }
 
 /// The listing reads such a name through a script, in which the errors of Kvrocks have no code.

@@ -50,8 +50,11 @@ pub(super) trait SendWait {
 
 impl SendWait for AckConnection {
     async fn send_wait(&mut self, state: &NodeState, ack: Ack) -> Result<Result<Value, Error>> {
-        let replies = self.send(state, vec![wait_command(ack)], ack.limit()).await?;
-        replies.into_iter().next().ok_or_else(|| BackendError::unexpected_reply("WAIT"))
+        // Kvrocks has not asked its replicas if it sent them the last write before the previous `WAIT` arrived.
+        let write = self.write_before_wait(state, None);
+        let commands = write.into_iter().chain([wait_command(ack)]).collect();
+        let mut replies = self.send(state, commands, ack.limit()).await?;
+        replies.pop().ok_or_else(|| BackendError::unexpected_reply("WAIT"))
     }
 }
 
