@@ -153,7 +153,7 @@ async fn a_replica_acknowledges_holds() {
     let Some((primary, replica)) = Kvrocks::start_with_replica().await else { return };
     let strict = primary.builder().acknowledge(Ack::replicas(1)).connect().await.unwrap();
     let _first = timeout(TIMEOUT, strict.lock("a").unwrap().acquire()).await.unwrap().unwrap();
-    // Without a request, a replica acknowledges only after about 2 s. Kvrocks occasionally sends none, as the next test shows.
+    // Kvrocks occasionally requests no acknowledgement, as in the next test. The replica then takes about 2 s to send one.
     let mut failures = Vec::new();
     for number in 0..20 {
         failures.extend(strict.lock(&number.to_string()).unwrap().no_wait().acquire().await.err());

@@ -50,7 +50,8 @@ pub(super) trait SendWait {
 
 impl SendWait for AckConnection {
     async fn send_wait(&mut self, state: &NodeState, ack: Ack) -> Result<Result<Value, Error>> {
-        // Kvrocks has not asked its replicas if it sent them the last write before the previous `WAIT` arrived.
+        // Kvrocks requests no acknowledgement if it sends a write to its replicas before `WAIT` arrives. Another write makes
+        // it request one.
         let write = self.write_before_wait(state, None);
         let commands = write.into_iter().chain([wait_command(ack)]).collect();
         let mut replies = self.send(state, commands, ack.limit()).await?;
