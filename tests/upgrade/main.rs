@@ -1,7 +1,6 @@
 //! Checks that the current library can share every primitive with the last release, as it must in a rolling upgrade.
 //!
 //! Each test in `cases` is written once, for the crates `first` and `second`, and compiled for both directions.
-//! `hand_over` has only one direction.
 
 #![expect(clippy::duplicate_mod, reason = "each direction has its own instance of the tests")]
 
@@ -16,5 +15,3 @@ mod current_first {
     use {current as first, released as second};
     mod cases;
 }
-
-mod hand_over;

@@ -15,6 +15,7 @@ macro_rules! assert_fails {
 }
 
 mod fence;
+mod hand_over;
 mod jobs;
 mod lock;
 mod quorum;
