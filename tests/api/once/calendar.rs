@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use leasehold::memory::Store;
-use leasehold::{ErrorKind, Lock, Slot};
+use leasehold::{Error, ErrorKind, Held, Lock, Slot};
 use leasehold_testkit::{Clock, Server};
 use leasehold_tests::log::Log;
 use leasehold_tests::{client, redis_only};
 
-use super::support::{already_done, close, cron, expect_open, fail, must_not_run, named, status, time};
+use super::support::{already_done, close, cron, expect_open, fail, must_not_run, named, ran, status, time};
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -130,18 +130,45 @@ on_both! {
         assert_eq!(status(&lock).await.next_occurrence(), Some(time("2031-05-16T02:00:00Z")));
     }
 
-    async fn only_another_schedule_or_zone_is_reported_as_a_disagreement(calendar, lock) {
+    async fn only_a_lasting_use_of_another_schedule_or_zone_is_reported_as_a_disagreement(calendar, lock) {
         let log = Log::capture();
-        for (day, expression, zone, warnings) in [
-            (10, "0 2 * * *", "UTC", 0),
-            (11, "0 0 2 * * ?", "Etc/UTC", 0),
-            (12, "0 2 * * *", "Europe/Berlin", 1),
-            (13, "0 3 * * *", "Europe/Berlin", 2),
-        ] {
-            calendar.set(&format!("2031-05-{day}T12:00:00Z")).await;
-            close(&lock, &cron(expression, zone)).await;
-            assert_eq!(log.containing("hosts disagree").len(), warnings, "{expression} in {zone}");
+        let hosts = [
+            (10..13, [("0 2 * * *", "UTC"), ("0 0 2 * * ?", "Etc/UTC")], false),
+            // The schedule is changed on all hosts between two runs.
+            (13..16, [("0 3 * * *", "UTC"); 2], false),
+            (16..19, [("0 3 * * *", "UTC"), ("0 3 * * *", "Europe/Berlin")], true),
+        ];
+        for (days, schedules, disagree) in hosts {
+            for day in days {
+                calendar.set(&format!("2031-05-{day}T03:00:00Z")).await;
+                for (expression, zone) in schedules {
+                    lock.once(&cron(expression, zone), async |_| Ok::<_, Error>(())).await.unwrap().into_result().unwrap();
+                }
+            }
+            assert_eq!(!log.containing("hosts disagree").is_empty(), disagree, "{schedules:?}");
         }
+    }
+
+    async fn an_attempt_learns_the_occurrence_of_the_last_success_if_that_is_earlier(calendar, lock) {
+        let nightly = cron("0 2 * * *", "UTC");
+        let night = |day: u32| time(&format!("2031-05-{day}T02:00:00Z"));
+        let succeed = async |slot: &Slot| {
+            let work = async |held: Held| Ok::<_, ()>(held.slot_attempt().unwrap().last_successful_occurrence());
+            ran(lock.once(slot, work).await).output
+        };
+        calendar.set("2031-05-10T02:00:00Z").await;
+        assert_eq!(succeed(&nightly).await, None);
+        calendar.set("2031-05-11T02:00:00Z").await;
+        fail(&lock, &nightly, "no mail").await;
+        calendar.set("2031-05-13T02:00:00Z").await;
+        assert_eq!(succeed(&nightly).await, Some(night(10)));
+        assert_eq!(succeed(&nightly.clone().force()).await, None);
+        assert_eq!(succeed(&nightly.clone().at(night(11)).force()).await, None);
+        calendar.set("2031-05-14T02:00:00Z").await;
+        assert_eq!(succeed(&nightly).await, Some(night(11)));
+        assert_eq!(succeed(&named("by hand")).await, None);
+        calendar.set("2031-05-15T02:00:00Z").await;
+        assert_eq!(succeed(&nightly).await, None);
     }
 
     async fn a_rerun_neither_uses_the_coming_occurrence_nor_hides_a_later_failure(calendar, lock) {

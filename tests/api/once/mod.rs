@@ -7,6 +7,7 @@ mod faults;
 mod jobs;
 mod nested;
 mod periods;
+mod run_limit;
 mod scheduler;
 mod slots;
 mod storage;

@@ -85,12 +85,7 @@ async fn three_replicas_run_each_occurrence_once() {
         within("the shutdown", TIMEOUT, replica.stop()).await;
     }
     for pair in runs.attempts().windows(2) {
-        // On a slow machine an occurrence can be missed, but never silently.
-        let seconds = u64::from(pair[1].missed().map_or(0, |missed| missed.count())) + 1;
-        assert_eq!(
-            pair[0].scheduled_at().map(|at| at + Duration::from_secs(seconds)),
-            pair[1].scheduled_at()
-        );
+        assert_eq!(pair[1].last_successful_occurrence(), pair[0].scheduled_at());
         assert!(pair[1].holder().since() >= pair[1].scheduled_at(), "the run started early");
     }
 }
@@ -182,7 +177,7 @@ async fn after_downtime_only_the_latest_occurrence_runs_within_the_lateness_limi
     sleep(MINUTE * 180).await;
     serve(225).await;
     assert_eq!(runs.summary(start), ["03:30 #1 at 220"]);
-    assert_eq!(runs.attempts()[0].missed().unwrap().count(), 2);
+    assert_eq!(log.containing("missed 2 occurrences from 2026-01-01T01:30:00Z").len(), 1);
 
     sleep(MINUTE * 70).await;
     serve(300).await;
@@ -204,7 +199,7 @@ async fn a_long_run_is_reported_and_never_overlapped() {
     let replicas = [(); 2].map(|()| runs.replica(scheduler(&store.client(), &hourly()), MINUTE * 130, 0));
     sleep(MINUTE * 170).await;
     assert_eq!(runs.summary(start), ["00:30 #1 at 30", "02:30 #1 at 160"]);
-    assert_eq!(runs.attempts()[1].missed().unwrap().first(), time("2026-01-01T01:30:00Z"));
+    assert_eq!(log.containing("missed 1 occurrence at 2026-01-01T01:30:00Z").len(), 1);
     assert_eq!(log.containing("the earlier run for 2026-01-01T00:30:00Z").len(), 2);
 
     for replica in &replicas {
@@ -367,15 +362,37 @@ async fn shutdown_reaches_the_work_of_a_spawned_loop_with_any_usual_error_type()
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_last_of_several_attempts_advises_a_delay_if_there_is_none() {
+async fn the_default_delay_is_30_seconds_unless_the_attempts_need_less() {
+    let three = |expression| cron(expression, "UTC").attempts(3).unwrap();
+    let cases = [
+        (three("1 * * * *"), 30),
+        (three("* * * * *"), 10),
+        (three("1 * * * *").retry_after(Duration::ZERO).unwrap(), 0),
+    ];
+    for (slot, seconds) in cases {
+        let runs = Runs::default();
+        let replica = runs.replica(scheduler(&Store::new().client(), &slot), Duration::ZERO, 3);
+        sleep(Duration::from_secs(125)).await;
+        replica.stop().await;
+        let starts: Vec<_> = runs.0.lock().unwrap().iter().map(|(_, at)| *at).collect();
+        assert_eq!(
+            [starts[1] - starts[0], starts[2] - starts[1]],
+            [Duration::from_secs(seconds); 2],
+            "{slot:?}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn edits_of_a_schedule_raise_no_alarm() {
     let log = Log::capture();
-    let three = hourly().attempts(3).unwrap();
-    for slot in [hourly(), three.clone().retry_after(MINUTE).unwrap(), three] {
-        assert_eq!(log.containing("retry_after"), [""; 0]);
-        let replica = Runs::default().replica(scheduler(&Store::new().client(), &slot), Duration::ZERO, 3);
-        sleep(HOUR).await;
+    let client = Store::new().client();
+    for expression in ["*/5 * * * *", "*/10 * * * *"].into_iter().cycle().take(5) {
+        let replica =
+            Runs::default().replica(scheduler(&client, &cron(expression, "UTC")), Duration::ZERO, 0);
+        sleep(MINUTE * 31).await;
+        assert_eq!(status(&client.lock("report").unwrap()).await.conflicting_schedule(), None);
         replica.stop().await;
     }
-    let advice = log.containing("retry_after");
-    assert!(advice.len() == 1 && advice[0].contains("attempt 3 of report"), "{advice:?}");
+    assert_eq!(log.warnings(), [""; 0]);
 }

@@ -1,7 +1,7 @@
 //! What the tests change in each program of the manual.
 //!
 //! They may replace addresses, the schedule, single durations, and the body of the placeholder for the user's work. They
-//! may also add timeout layers. The functions that the replacements call are in `programs/main.rs`.
+//! may also add timeout layers, and the caller of a job. The functions that the replacements call are in `programs/main.rs`.
 
 /// A text of the page, and what replaces it. In the latter, `$` stands for the original text.
 type Replacement = (&'static str, &'static str);
@@ -104,6 +104,17 @@ pub(crate) const ADAPTATIONS: &[Adaptation] = &[
         name: "Report",
         source: "docs/scheduled-jobs.md",
         replacements: &[REDIS, SCHEDULE, RETRY_DELAY, (r#"println!("working under"#, REPORT)],
+    },
+    Adaptation {
+        name: "Totals",
+        source: "docs/scheduled-jobs.md",
+        replacements: &[
+            (
+                "async fn update_totals",
+                "async fn start() -> Result<(), leasehold::Error> { crate::scheduler().await?.run(update_totals).await } $",
+            ),
+            (r#"println!("replacing the totals"#, "crate::work(&crate::seconds(since..until)).await?; $"),
+        ],
     },
     Adaptation {
         name: "Shutdown",

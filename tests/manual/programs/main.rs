@@ -4,14 +4,15 @@
 #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 use std::io;
+use std::ops::Range;
 use std::process::ExitCode;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
-use leasehold::Schedule;
+use leasehold::{Client, Schedule, Scheduler, Slot};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
@@ -33,6 +34,19 @@ fn setting(name: &str) -> String {
 /// Returns the test's schedule. It takes the page's, so that the program still fails if that is invalid.
 fn schedule(_: &Schedule) -> Schedule {
     Schedule::new(&setting("SCHEDULE"), "UTC").unwrap()
+}
+
+/// Returns the loop for a page that shows only its work.
+async fn scheduler() -> Result<Scheduler, leasehold::Error> {
+    let slot = Slot::cron(Schedule::new(&setting("SCHEDULE"), "UTC")?);
+    Client::connect(&setting("REDIS_URL")).await?.lock("lock:report")?.scheduler(slot)
+}
+
+/// Formats a range as two Unix times.
+fn seconds(range: Range<SystemTime>) -> String {
+    let [start, end] =
+        [range.start, range.end].map(|time| time.duration_since(UNIX_EPOCH).unwrap().as_secs());
+    format!("{start} {end}")
 }
 
 fn retry_delay() -> Duration {

@@ -22,13 +22,19 @@ impl Work {
 
     /// Waits until any instance starts its work, and checks what it works on.
     pub(crate) async fn started(&self, subject: &str) -> Run {
+        let (run, actual) = self.next().await;
+        assert_eq!(actual, subject);
+        run
+    }
+
+    /// Waits until any instance starts its work, and also returns what it works on.
+    pub(crate) async fn next(&self) -> (Run, String) {
         let (connection, _) = in_time("the work starts", self.0.accept()).await.unwrap();
         let mut connection = BufReader::new(connection);
         let mut line = String::new();
         in_time("the work names its subject", connection.read_line(&mut line)).await.unwrap();
-        let (process, actual) = line.trim_end().split_once(' ').unwrap();
-        assert_eq!(actual, subject);
-        Run { process: process.parse().unwrap(), connection }
+        let (process, subject) = line.trim_end().split_once(' ').unwrap();
+        (Run { process: process.parse().unwrap(), connection }, subject.to_owned())
     }
 
     pub(crate) async fn assert_none_starts(&self) {

@@ -170,16 +170,40 @@ async fn a_run_that_no_instance_takes_fails_after_a_minute_and_can_still_be_take
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_that_no_instance_takes_is_lost_at_the_next_occurrence() {
-    let (fleet, old) = Fleet::with_run(hourly(), Work::OkAtRequest).await;
-    old.close_within(LIMIT).await;
-    sleep_until(fleet.first_occurrence + HOUR + SECOND).await;
-    let _new = fleet.start("new", Work::Finishes);
-    sleep(MINUTE * 30).await;
-    assert_eq!(fleet.runs(), ["old #1 at 0", "new #1 at 3601"]);
+async fn a_hand_over_does_not_clear_an_earlier_failure() {
+    // The earlier failure is that of the previous occurrence, or of the first attempt, whose retry is no cause for an alert.
+    for (attempts, second_start, is_retry_due) in [(1, HOUR, false), (2, SECOND * 100, true)] {
+        let (fleet, failing) = Fleet::with_run(hourly().attempts(attempts).unwrap(), Work::Fails).await;
+        failing.close_within(LIMIT).await;
+        let old = fleet.start("old", Work::OkAtRequest);
+        sleep_until(fleet.first_occurrence + second_start + SECOND).await;
+        let assert_failed = async |step: &str| {
+            let job = fleet.status().await;
+            assert_eq!((job.is_failed(), job.is_retry_due()), (true, is_retry_due), "{step}: {job:?}");
+        };
+        assert_failed("running").await;
+        old.close_within(LIMIT).await;
+        assert!(fleet.status().await.is_handed_over());
+        assert_failed("handed over").await;
+        let _new = fleet.start("new", Work::Finishes);
+        sleep(SECOND).await;
+        assert_failed("taken").await;
+        sleep(SECOND * 70).await;
+        assert!(!fleet.status().await.is_failed());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hand_over_does_not_bring_back_a_failure_that_a_success_has_cleared() {
+    let (fleet, failing) = Fleet::with_run(hourly(), Work::Fails).await;
+    failing.close_within(LIMIT).await;
+    for (hours, work) in [(1, Work::Finishes), (2, Work::OkAtRequest)] {
+        let instance = fleet.start("next", work);
+        sleep_until(fleet.first_occurrence + HOUR * hours + SECOND).await;
+        instance.close_within(LIMIT).await;
+    }
     let job = fleet.status().await;
-    assert_eq!(job.last_success().unwrap().slot_name().unwrap(), "2026-01-01T02:00:00Z");
-    assert_eq!(job.lost_runs(), 1);
+    assert_eq!((job.lost_runs(), job.is_handed_over(), job.is_failed()), (1, true, false));
 }
 
 #[tokio::test(start_paused = true)]
@@ -207,7 +231,7 @@ async fn a_run_that_has_not_stopped_by_itself_uses_its_attempt() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn closing_does_not_forbid_the_retry_of_a_run_that_has_used_its_attempt() {
+async fn a_run_that_closing_has_cut_short_is_retried_without_the_default_delay() {
     for (work, retry) in [(Work::OkAtToken, "new #2 at 51"), (Work::HangsAtRequest, "new #2 at 81")] {
         let (fleet, old) = Fleet::with_run(hourly().attempts(2).unwrap(), work).await;
         let _new = fleet.start("new", Work::Finishes);
@@ -224,7 +248,7 @@ async fn a_hand_over_leaves_the_slot_all_of_its_attempts() {
     let _new = fleet.start("new", Work::Fails);
     old.close_within(LIMIT).await;
     sleep(MINUTE * 30).await;
-    assert_eq!(fleet.runs(), ["old #1 at 0", "new #1 at 51", "new #2 at 121"]);
+    assert_eq!(fleet.runs(), ["old #1 at 0", "new #1 at 51", "new #2 at 151"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -35,7 +35,8 @@ const EXIT_CODES: &str = "  the job's  The job ran and held the lock throughout
 /// Running once per slot:
 ///
 /// A slot is an occasion on which the job should succeed once, on one of all the machines. --cron, --slot or --once-per
-/// selects the slot. The job finds its slot in LOCK_SLOT, and the number of the attempt in LOCK_ATTEMPT.
+/// selects the slot. The job finds its slot in LOCK_SLOT, the number of the attempt in LOCK_ATTEMPT, and the slot of
+/// its last success in LOCK_LAST_SUCCESS.
 ///
 /// If the slot has already succeeded, `run` skips the job and exits with 0. If all attempts of the slot have failed, it
 /// exits with 76. If the job is paused, `run` skips it with a warning and exits with 0, or with 75 if --slot is given.

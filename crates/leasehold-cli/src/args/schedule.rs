@@ -110,7 +110,8 @@ pub(crate) struct Retries {
     /// Minimum delay between a failed attempt and the next one
     ///
     /// `run` waits for this delay as it waits for the lock, and exits with 75 if --wait or --no-wait does not allow
-    /// that. `cron` retries only until the next occurrence. [default: 0s]
+    /// that. `cron` retries a failure only until the next occurrence. Its default does not apply after a job that a
+    /// shutdown has ended. [default: 0s for `run`; for `cron`, 30s, or half the interval divided by --attempts if that is less]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = HEADING)]
     pub(crate) retry_after: Option<Duration>,
 }
@@ -125,6 +126,9 @@ pub(crate) struct Retries {
 /// If the job fails, `cron` logs and records the failure, and the schedule continues. The schedule also continues after
 /// an outage of the server. After downtime, only the latest occurrence runs, and the others are reported as missed. If
 /// the server has no record of the job yet, the job first runs at the next occurrence.
+///
+/// If `cron` or its machine dies during a run that has an attempt left, another machine repeats that run before any later
+/// occurrence. It gives up --max-lateness after the following occurrence was due.
 ///
 /// Wrong credentials or a missing COMMAND make `cron` exit only when it starts. If an error occurs later, `cron` logs it
 /// and tries again. While the job's program is missing, this machine leaves the attempts to the others. If none of

@@ -256,6 +256,9 @@ pub(super) fn details(job: &JobStatus) -> Vec<String> {
     }
     if let Some(failure) = last_failure(job) {
         let (time, cause) = match failure.error() {
+            _ if failure.is_handed_over() && (job.is_handed_over() || job.running().is_some()) => {
+                ("stopped", "the run was handed over at a shutdown, and an earlier one has failed")
+            }
             _ if failure.is_handed_over() => {
                 ("stopped", "the run was handed over at a shutdown, but no instance has taken it")
             }

@@ -8,7 +8,6 @@ use tracing::{info, warn};
 
 use super::shutdown::interrupted;
 use crate::acquire::CONNECT_RETRY_DELAY;
-use crate::args::Retries;
 use crate::log::SCHEDULE;
 use crate::signals::Signals;
 
@@ -20,8 +19,6 @@ pub(super) struct Attempt {
     scheduler: Option<Box<Scheduler>>,
     /// The reason and exit code of a failure that did not reach the server.
     unrecorded: Option<(String, Option<i32>)>,
-    /// What the warning about a failure adds after the reason.
-    advice: &'static str,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -35,17 +32,12 @@ pub(super) enum Recorded {
 
 impl Attempt {
     pub(super) fn new(slot: OpenSlot, started: SlotAttempt, scheduler: Option<Scheduler>) -> Self {
-        Self { slot, started, scheduler: scheduler.map(Box::new), unrecorded: None, advice: "" }
+        Self { slot, started, scheduler: scheduler.map(Box::new), unrecorded: None }
     }
 
-    /// Makes a failure advise `--retry-after`, if this is the last of several attempts and that option is not set.
-    pub(super) fn with_retry_advice(mut self, retries: &Retries) -> Self {
-        let number = self.started.number();
-        if number > 1 && retries.attempts == Some(number) && retries.retry_after.is_none() {
-            self.advice =
-                "; all attempts ran without a delay between them, so set --retry-after to outlast an outage";
-        }
-        self
+    /// Notes that a shutdown has cut the job short, so that `cron` repeats it without its default delay.
+    pub(super) fn note_shutdown(&mut self) {
+        self.started = self.slot.interrupted_attempt(&self.started);
     }
 
     pub(super) fn describe(&self, name: &str) -> String {
@@ -73,7 +65,7 @@ impl Attempt {
     /// Logs and records why the job failed. Without that record, the attempt still counts as failed.
     pub(super) async fn fail(&mut self, name: &str, reason: &str, exit_code: Option<u8>) {
         // cron mails a job's output, but ignores its exit code.
-        warn!(target: SCHEDULE, lock = name, "{} failed: {reason}{}", self.describe(name), self.advice);
+        warn!(target: SCHEDULE, lock = name, "{} failed: {reason}", self.describe(name));
         let exit_code = exit_code.map(i32::from);
         if let Err(error) = self.slot.record_failure(&self.started, reason, exit_code).await {
             self.unrecorded = error.is_temporary().then(|| (reason.to_owned(), exit_code));

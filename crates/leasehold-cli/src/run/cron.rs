@@ -36,7 +36,7 @@ use super::summary::{Ended, Summary, job_exit_code};
 use super::supervisor;
 use super::{process_tree, sys};
 use crate::acquire::{self, Mode};
-use crate::args::{Cron, Retries};
+use crate::args::Cron;
 use crate::clock::{self, BootTime};
 use crate::connect;
 use crate::exit::{self, ExitResult, Failure};
@@ -82,7 +82,7 @@ pub(crate) fn cron(settings: &Settings, cron: &Cron) -> ExitResult {
                     let scheduler = lock.scheduler(slot.clone())?.max_lateness(cron.max_lateness)?;
                     let scheduler = if is_first { scheduler } else { scheduler.keep_retrying() };
                     let job = Job { lock, slot: slot.clone(), scheduler };
-                    work(client, job, &plan, &cron.retries, keep_running, signals, watchdog).await
+                    work(client, job, &plan, keep_running, signals, watchdog).await
                 };
                 return launch(settings, &plan, &blocked, || (), worker);
             }
@@ -228,7 +228,6 @@ async fn work(
     client: Client,
     mut job: Job,
     plan: &Plan,
-    retries: &Retries,
     keep_running: UnixStream,
     signals: Signals,
     watchdog: UnixStream,
@@ -252,7 +251,7 @@ async fn work(
     };
 
     let name = &plan.name;
-    let attempt = Attempt::new(slot, attempt, Some(job.scheduler)).with_retry_advice(retries);
+    let attempt = Attempt::new(slot, attempt, Some(job.scheduler));
     let run = attempt.describe(name);
     info!(lock = name, "starting {run}");
     let hold = Hold { client, guard, attempt: Some(attempt) };

@@ -14,6 +14,7 @@ use crate::acquire::Mode;
 use crate::args::{Check, HoldOptions, JobOptions, OnLost};
 use crate::clock;
 use crate::exit::{self, ExitResult, Failure};
+use crate::rfc3339;
 use crate::settings::Settings;
 use crate::text::{format_duration, wall_clock};
 
@@ -96,8 +97,15 @@ pub(super) fn environment(
     attempt: Option<&SlotAttempt>,
 ) -> Vec<(String, String)> {
     let token = guard.token();
-    let slot = attempt
-        .map(|attempt| [("LOCK_SLOT", attempt.slot()), ("LOCK_ATTEMPT", attempt.number().to_string())]);
+    let slot = attempt.map(|attempt| {
+        // An empty value replaces that of an enclosing job.
+        let last_success = attempt.last_successful_occurrence().map(rfc3339::slot_name).unwrap_or_default();
+        [
+            ("LOCK_SLOT", attempt.slot()),
+            ("LOCK_ATTEMPT", attempt.number().to_string()),
+            ("LOCK_LAST_SUCCESS", last_success),
+        ]
+    });
     [
         ("LOCK_NAME", plan.name.clone()),
         ("LOCK_KEY", leasehold_fencing::layout::record_key(guard.lock())),

@@ -76,7 +76,10 @@ pub(super) fn with_retries(mut slot: Slot, retries: &Retries) -> Result<Slot, le
     if let Some(limit) = retries.attempts {
         slot = slot.attempts(limit)?;
     }
-    slot.retry_after(retries.retry_after.unwrap_or_default())
+    if let Some(delay) = retries.retry_after {
+        slot = slot.retry_after(delay)?;
+    }
+    Ok(slot)
 }
 
 pub(super) fn check_retries(slot: &Slot, retries: &Retries) -> Result<(), Failure> {

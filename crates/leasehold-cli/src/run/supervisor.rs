@@ -181,6 +181,9 @@ impl Supervisor<'_> {
                 return Ok(Ended::Exited { status, lost: false, cause });
             }
         }
+        if let Some(attempt) = self.attempt.as_mut().filter(|_| self.asked_to_stop) {
+            attempt.note_shutdown();
+        }
         let exit_code = Some(summary::job_exit_code(status));
         let failure = reason.as_deref().map(|reason| JobFailure { reason, exit_code });
         Ok(Ended::Exited { status, lost: self.finish(failure).await, cause })

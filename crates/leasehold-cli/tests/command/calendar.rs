@@ -325,3 +325,16 @@ async fn bad_input_exits_64_before_anything_is_written() {
     }
     assert_eq!(server.admin().await.call(&["DBSIZE"]).await.int(), 0);
 }
+
+#[tokio::test]
+async fn the_job_learns_the_slot_of_its_last_success() {
+    let Some(calendar) = Calendar::start().await else { return };
+    for (day, code, expected) in [(1, 0, ""), (2, 3, "2027-03-01T02:00:00Z"), (4, 0, "2027-03-01T02:00:00Z")]
+    {
+        calendar.set(&format!("2027-03-0{day}T02:00:00Z")).await;
+        let job = format!("printf %s \"$LOCK_LAST_SUCCESS\"; exit {code}");
+        let mut command = calendar.command(&["--cron", "0 2 * * *"], &job);
+        let output = execute(command.env("LOCK_LAST_SUCCESS", "that of an enclosing job")).await;
+        assert_eq!((output.code, &*output.out), (Some(code), expected), "day {day}");
+    }
+}

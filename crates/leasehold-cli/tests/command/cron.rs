@@ -2,12 +2,12 @@
 
 use std::process::Stdio;
 
-use leasehold::{JobStatus, Lock};
+use leasehold::{JobStatus, Lock, Schedule, Slot};
 use leasehold_testkit::{Relay, Server, eventually};
 use rustix::process::Signal;
 use tokio::process::{Child, Command};
 
-use crate::calendar::Calendar;
+use crate::calendar::{Calendar, parse_time};
 use crate::support::{
     TIMEOUT, children, client, execute, job_processes, leasehold, pid, read_until, send, temp_dir, through,
     wait_for_exit,
@@ -231,20 +231,30 @@ async fn only_a_job_with_a_record_catches_up() {
 }
 
 #[tokio::test]
-async fn the_last_of_several_attempts_advises_a_delay_if_there_is_none() {
-    let cases = [
-        (&["--attempts=2"][..], 2, 1),
-        (&["--attempts=2", "--retry-after=1ms"], 2, 0),
-        (&["--attempts=1"], 1, 0),
-    ];
-    for (options, last, expected) in cases {
-        let server = Server::start().await;
-        let mut cron = every_second(&server, &[&["-q"], options].concat(), "false").spawn().unwrap();
-        let mut log = read_until(&mut cron.stderr, &format!("attempt {last} of")).await;
-        log += &stop(cron).await.err;
-        for line in log.lines() {
-            let expected = if line.contains(&format!("attempt {last} of")) { expected } else { 0 };
-            assert_eq!(line.matches("set --retry-after").count(), expected, "{options:?}: {log}");
-        }
-    }
+async fn a_failure_is_retried_after_the_default_delay_unless_a_shutdown_has_caused_it() {
+    let Some(calendar) = Calendar::start().await else { return };
+    let lock = client(&calendar.server).await.lock("report").unwrap();
+    let job = "echo $LOCK_ATTEMPT; [ $LOCK_ATTEMPT = 1 ] && exec sleep 600; exit 3";
+    let start = || {
+        let options = ["--tz=UTC", "--attempts=3", "--shutdown-grace=0s", "-c", job];
+        leasehold(&calendar.server, &["cron", "report", "0 2 * * *"]).args(options).spawn().unwrap()
+    };
+    calendar.set("2027-03-01T01:00:00Z").await;
+    lock.register_job(&Slot::cron(Schedule::new("0 2 * * *", "UTC").unwrap())).await.unwrap();
+    calendar.set("2027-03-01T02:00:00Z").await;
+    let mut first = start();
+    read_until(&mut first.stdout, "1\n").await;
+    stop(first).await;
+    let failure_of = async |number| {
+        let cron = start();
+        let has_failed = |job: &JobStatus| job.last_failure().unwrap().attempt().number() >= number;
+        wait_for_job(&lock, "the attempt fails", has_failed).await;
+        stop(cron).await;
+        let failure = lock.job_status().await.unwrap().unwrap().last_failure().unwrap().clone();
+        assert_eq!(failure.attempt().number(), number);
+        failure.failed_at()
+    };
+    assert!(failure_of(2).await < parse_time("2027-03-01T02:00:30Z"));
+    calendar.set("2027-03-01T02:01:00Z").await;
+    failure_of(3).await;
 }

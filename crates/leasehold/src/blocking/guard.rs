@@ -39,7 +39,7 @@ macro_rules! guard {
                 }
                 self.1 = $held(self.0.held());
                 let call = self.0.begin_call(WorkKind::Blocking);
-                let output = self.execute(&call, self.0.begin_work(IfAbandoned::Release), || work(self.held()));
+                let output = self.0.execute_blocking(&call, self.0.begin_work(IfAbandoned::Release), || work(self.held()));
                 self.into_done(&call, output)
             }
 
@@ -54,19 +54,7 @@ macro_rules! guard {
 
             /// Calls `work`, unless the hold is already lost. The guard must have its turn.
             pub(super) fn run_work<T>(&self, call: &RunningCall, work: impl FnOnce() -> T) -> Result<T, Error> {
-                let executing = self.0.begin_work(IfAbandoned::Release);
-                // Another thread may have closed the client, and released the lock, since it was acquired.
-                if let HoldState::Lost(reason) = self.state() {
-                    return Err(Error::lost(reason).with_lock(self.0.$name()));
-                }
-                Ok(self.execute(call, executing, work))
-            }
-
-            fn execute<T>(&self, call: &RunningCall, executing: Executing, work: impl FnOnce() -> T) -> T {
-                let work = || self.0.semaphores_of_work().sync_scope(|| self.0.span().in_scope(work));
-                let output = self.0.scope_of_work(call).enter(work);
-                executing.finish();
-                output
+                self.0.run_blocking(call, work).map_err(|reason| Error::lost(reason).with_lock(self.0.$name()))
             }
 
             fn into_done<T>(self, call: &RunningCall, output: T) -> crate::Done<T> {
@@ -79,6 +67,25 @@ macro_rules! guard {
             #[doc = concat!("\n# Errors\n\nSee [the async method](crate::", stringify!($guard), "::release).")]
             pub fn release(self) -> Result<crate::Outcome, Error> {
                 block_on(self.0.release())
+            }
+        }
+
+        impl crate::$guard {
+            /// Calls `work`, unless the hold is already lost. The guard must have its turn.
+            pub(super) fn run_blocking<T>(&self, call: &RunningCall, work: impl FnOnce() -> T) -> Result<T, LostReason> {
+                let executing = self.begin_work(IfAbandoned::Release);
+                // Another thread may have closed the client, and released the lock, since it was acquired.
+                if let HoldState::Lost(reason) = self.state() {
+                    return Err(reason);
+                }
+                Ok(self.execute_blocking(call, executing, work))
+            }
+
+            fn execute_blocking<T>(&self, call: &RunningCall, executing: Executing, work: impl FnOnce() -> T) -> T {
+                let work = || self.semaphores_of_work().sync_scope(|| self.span().in_scope(work));
+                let output = self.scope_of_work(call).enter(work);
+                executing.finish();
+                output
             }
         }
 

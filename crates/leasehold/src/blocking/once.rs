@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use super::call::block_on;
-use super::guard::{Guard, Held};
+use super::guard::{AwaitRelease, Held};
 use super::primitives::Lock;
-use crate::engine::{RunningCall, WorkKind};
-use crate::jobs::once::{Entry, record_completion, record_error};
-use crate::{Error, FailedAttempt, JobStatus, Once, Ran, Slot, SlotAttempt, SlotRun, Start, Success};
+#[cfg(doc)]
+use crate::Ran;
+use crate::engine::WorkKind;
+use crate::jobs::once::{Entry, end_of_work, into_once};
+use crate::{Error, FailedAttempt, JobStatus, Once, Slot, SlotAttempt, Start, Success};
 
 impl Lock {
     /// Runs `work` under the lock, unless it has already succeeded in this slot on any machine.
@@ -23,10 +25,16 @@ impl Lock {
         slot: &Slot,
         work: impl FnOnce(Held) -> Result<T, E>,
     ) -> Result<Once<T, E>, Error> {
-        match block_on(self.0.enter_slot(slot, WorkKind::Blocking))? {
-            Entry::Started(run, call) => execute(run, &call, work),
-            Entry::Closed(success) => Ok(Once::AlreadyDone(success)),
-        }
+        let (run, call) = match block_on(self.0.enter_slot(slot, WorkKind::Blocking))? {
+            Entry::Started(run, call) => (run, call),
+            Entry::Closed(success) => return Ok(Once::AlreadyDone(success)),
+        };
+        // If `work` panics, the tuple drops the guard first, and then waits for its release.
+        let run = (run, AwaitRelease(self.0.driver.clone()));
+        let held = run.0.held();
+        let result = run.0.guard.run_blocking(&call, || work(held.clone().into()));
+        let end = end_of_work(&result, &held, &call);
+        into_once(result, block_on(run.0.finish(end)))
     }
 
     forward! { Lock:
@@ -48,30 +56,6 @@ impl Lock {
         wait fn resume_job() -> bool;
         /// Deletes the record of a retired job.
         wait fn forget_job() -> bool;
-    }
-}
-
-/// Runs `work`, records its result and releases the lock.
-pub(super) fn execute<T, E>(
-    mut run: SlotRun,
-    call: &RunningCall,
-    work: impl FnOnce(Held) -> Result<T, E>,
-) -> Result<Once<T, E>, Error> {
-    block_on(run.guard.take_turn())?;
-    let held = run.held();
-    let SlotRun { guard, slot, attempt } = run;
-    // If `work` panics, a blocking guard waits for its release.
-    let guard = Guard::from(guard);
-    let output = guard.run_work(call, || work(held.clone().into()))?;
-    match output {
-        Ok(output) => {
-            let record = block_on(record_completion(&slot, &attempt, &held, call));
-            Ok(Once::Ran(Ran { output, record, release: guard.release(), lock: held.lock().to_owned() }))
-        }
-        Err(error) => {
-            block_on(record_error::<E>(&slot, &attempt, &held));
-            Ok(Once::Failed(error))
-        }
     }
 }
 

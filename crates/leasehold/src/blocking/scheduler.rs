@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use super::call::block_on;
 use super::guard::Held;
-use super::once::execute;
 use super::primitives::Lock;
-use crate::jobs::scheduled_run::conclude;
+use crate::jobs::RunLimit;
+use crate::jobs::slot_run::RunEnd;
 use crate::{CancellationToken, Error, Slot, SlotAttempt};
 
 impl Lock {
@@ -42,6 +42,11 @@ impl Scheduler {
         checked fn max_lateness(limit: Duration);
     }
 
+    /// Makes this loop's runs count towards `limit`. See [`Scheduler::run_limit`](crate::Scheduler::run_limit).
+    pub fn run_limit(self, limit: &RunLimit) -> Self {
+        Self(self.0.run_limit(limit))
+    }
+
     /// Ends this loop after its run when `token` is cancelled. See [`Scheduler::until`](crate::Scheduler::until).
     pub fn until(self, token: CancellationToken) -> Self {
         Self(self.0.until(token))
@@ -60,15 +65,11 @@ impl Scheduler {
         mut work: impl FnMut(Held, SlotAttempt) -> Result<(), E>,
     ) -> Result<(), Error> {
         self.0.begin_loop()?;
-        while let Some((run, call)) = block_on(self.0.next_in_loop())? {
-            let attempt = run.attempt.clone();
-            // The view that the work receives says whether its run was handed over.
-            let mut view = run.guard.held();
-            let result = execute(run, &call, |held| {
-                view = held.as_async().clone();
-                conclude(&view, &call, catch_unwind(AssertUnwindSafe(|| work(held, attempt.clone()))))
-            });
-            self.0.report(&attempt, &view, result);
+        while let Some(scheduled) = block_on(self.0.next_in_loop())? {
+            let run = &scheduled.run;
+            let work = AssertUnwindSafe(|| work(run.held().into(), run.attempt.clone()));
+            let end = run.guard.run_blocking(&scheduled.call, || scheduled.end_of(catch_unwind(work)));
+            block_on(scheduled.finish(end.unwrap_or_else(RunEnd::Lost)));
         }
         Ok(())
     }

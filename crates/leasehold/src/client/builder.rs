@@ -129,8 +129,9 @@ impl<C> ClientBuilder<C> {
 
     /// Sets the lease of this client's locks. 200 ms to 24 h.
     ///
-    /// The default is 30 s. On a server with replicas, it grows to 60 s once a hold has lasted 10 s, so that the hold
-    /// survives a failover. A lease that you set never grows. "Leases and failovers" in the manual has the other exceptions.
+    /// The default is 30 s. On a server with replicas, it grows to 60 s once a hold has lasted 10 s or has
+    /// [started an attempt](crate::OpenSlot::start), so that the hold survives a failover.
+    /// A lease that you set never grows. "Leases and failovers" in the manual has the other exceptions.
     pub fn lease(mut self, lease: Duration) -> Self {
         self.options.defaults.lease = lease;
         self.options.defaults.lease_may_grow = false;

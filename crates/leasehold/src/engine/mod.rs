@@ -43,7 +43,9 @@ pub(crate) use ops::nested_permit::HeldSemaphores;
 pub(crate) use ops::release::{release, release_in_background};
 #[cfg(feature = "schedule")]
 pub(crate) use ops::slot::begin_planning;
-pub(crate) use ops::slot::{admit_slot_check, slot_request, slot_request_while_held, stop_attempt};
+pub(crate) use ops::slot::{
+    admit_slot_check, grow_lease, slot_request, slot_request_while_held, stop_attempt,
+};
 pub(crate) use ops::time_limit::{Patience, TimeLimit};
 pub(crate) use ops::watch::{Watcher, observe};
 #[cfg(feature = "blocking")]

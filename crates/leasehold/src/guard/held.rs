@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::future::pending;
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -48,8 +47,6 @@ pub(crate) struct SlotWork {
     pub(crate) attempt: SlotAttempt,
     /// The description that is recorded if the work fails.
     pub(crate) error: Mutex<Option<String>>,
-    /// The work of a scheduler has stopped for a shutdown, so its error is recorded as a hand-over.
-    pub(crate) is_handed_over: AtomicBool,
 }
 
 /// # Token and state

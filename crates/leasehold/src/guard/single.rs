@@ -231,12 +231,7 @@ impl Guard {
 
     /// Releases the lock for a caller that has another result to report.
     pub(crate) async fn release_or_warn(self) {
-        if let Err(error) = self.release().await {
-            tracing::warn!(
-                lock = error.lock(),
-                "cannot release the lock, so it stays taken until its lease expires: {error}"
-            );
-        }
+        warn_if_unreleased(&self.release().await);
     }
 
     /// Returns a view of the hold that does not keep it alive.
@@ -415,5 +410,15 @@ impl Owner {
     #[must_use]
     pub fn lock(&self) -> &str {
         self.0.lock()
+    }
+}
+
+/// Logs the error of a release whose result no caller receives.
+pub(crate) fn warn_if_unreleased(release: &Result<Outcome, Error>) {
+    if let Err(error) = release {
+        tracing::warn!(
+            lock = error.lock(),
+            "cannot release the lock, so it stays taken until its lease expires: {error}"
+        );
     }
 }

@@ -31,7 +31,8 @@ pub struct SlotAttempt {
     pub(crate) id: u64,
     /// Its `observed_at` is when the attempt started, or when it failed.
     pub(crate) holder: Box<ClientHolder>,
-    pub(crate) missed: Option<Missed>,
+    /// The slot of the job's last success when the attempt started. This is not stored.
+    pub(crate) last_success: Option<SystemTime>,
     pub(crate) retry: Retry,
     pub(crate) by_loop: bool,
     /// The attempt has started during another one under the same hold, and writes only the records of its slot. This is not
@@ -90,14 +91,17 @@ impl SlotAttempt {
         &self.holder
     }
 
-    /// Returns the occurrences that passed without an attempt just before this one.
+    /// Returns the [`scheduled_at`](Self::scheduled_at) of the job's last success, as read under the lock when this attempt started.
     ///
-    /// Only the attempt that the work receives has them, so one instance reports them. [`JobStatus::missed`] has the latest.
+    /// A job that processes everything from that time until its own occurrence leaves no gap after a missed or failed run. A
+    /// [forced](crate::Slot::force) run of an old slot moves the time back, so the next run repeats what lies between.
     ///
-    /// [`JobStatus::missed`]: crate::JobStatus::missed
+    /// Returns `None` if the time is unknown: the job has never succeeded, the server has lost or expired that record, or the slot
+    /// of the success had no time. It is also `None` if the time is not before this attempt's own, in a
+    /// [nested](crate::Lock::once) attempt, and in one that [`JobStatus`](crate::JobStatus) reports.
     #[must_use]
-    pub fn missed(&self) -> Option<Missed> {
-        self.missed
+    pub fn last_successful_occurrence(&self) -> Option<SystemTime> {
+        self.last_success
     }
 
     /// Returns when the attempt started or, once its failure is recorded, when it failed.
@@ -149,6 +153,13 @@ impl FailedAttempt {
         self.attempt.retry == Retry::HandedOver
     }
 
+    /// Returns `true` if a loop has handed this run over, or has crashed in it with an attempt left.
+    #[cfg(feature = "schedule")]
+    pub(crate) fn is_unfinished(&self) -> bool {
+        let has_attempt_left = matches!(self.attempt.retry, Retry::After(_) | Retry::Granted);
+        self.attempt.by_loop && (self.is_handed_over() || (self.error.is_none() && has_attempt_left))
+    }
+
     /// Returns the exit code, if the work was a program.
     #[must_use]
     pub fn exit_code(&self) -> Option<i32> {
@@ -171,7 +182,7 @@ impl fmt::Display for FailedAttempt {
     }
 }
 
-/// Consecutive occurrences of a schedule for which no attempt started. See [`SlotAttempt::missed`].
+/// Consecutive occurrences of a schedule for which no attempt started. See [`JobStatus::missed`](crate::JobStatus::missed).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Missed {
     pub(crate) first: ServerTime,

@@ -18,6 +18,8 @@ pub(super) const OVERDUE_AFTER: Duration = Duration::from_secs(60);
 /// How early a start may be for an occurrence or a period, because the host's clock may be ahead of the server's.
 pub(crate) const EARLY_START: Duration = Duration::from_secs(30);
 
+const MIN_INTERVAL_FOR_GROWN_LEASE: Duration = Duration::from_mins(2);
+
 /// Returns how early a start may be for a job that is due at this interval.
 pub(super) fn early_start_limit(interval: Duration) -> Duration {
     EARLY_START.min(interval / 4)
@@ -42,7 +44,22 @@ pub(crate) struct FixedSlot {
 impl FixedSlot {
     /// Returns the time of the slot if it is an occurrence of a schedule.
     pub(crate) fn occurrence(&self) -> Option<ServerTime> {
-        self.next_run.as_ref().filter(|_| self.id.period().is_none()).map(|next| next.start)
+        // The slot of an unfinished run keeps its time, even if `next_run` is of a new schedule that lacks it.
+        self.next_run
+            .as_ref()
+            .filter(|_| self.id.period().is_none())
+            .and(self.id.scheduled_at())
+            .map(Into::into)
+    }
+
+    /// Returns `true` if the default lease of an attempt that starts at `now` should outlast a failover from the beginning.
+    pub(crate) fn needs_grown_lease(&self, now: ServerTime) -> bool {
+        match &self.next_run {
+            // After a crash, the longer lease would delay the next run of a frequent job.
+            Some(next) => next.due.since(now) >= MIN_INTERVAL_FOR_GROWN_LEASE,
+            // Without a limit, a lost attempt costs little. Such calls are often many and short, and each would renew.
+            None => self.rules.attempts < u32::MAX,
+        }
     }
 
     /// Returns the lifetime of the slot's success.
@@ -78,6 +95,8 @@ impl FixedSlot {
 pub(crate) struct Rules {
     pub(crate) attempts: u32,
     pub(crate) retry_after: Duration,
+    /// The user has not chosen `retry_after`.
+    pub(crate) has_default_delay: bool,
     pub(crate) force: bool,
     /// If the caller is a loop, how long it counts as alive after each request.
     pub(crate) loop_time: Option<Duration>,

@@ -37,6 +37,17 @@ impl Pause {
     pub(crate) fn lasts_past(&self, time: ServerTime) -> bool {
         self.until.is_none_or(|until| time < until)
     }
+
+    /// Explains why the pause skips a slot at `now`.
+    pub(crate) fn describe_skip(&self, now: ServerTime) -> String {
+        // A job does not catch up after a pause. One that has ended therefore still skips the occurrences within it,
+        // and earlier ones that were late and had not started.
+        if self.lasts_past(now) {
+            format!("the job is {self}")
+        } else {
+            format!("the job does not catch up on this occurrence, because it was {self}")
+        }
+    }
 }
 
 impl fmt::Display for Pause {

@@ -20,6 +20,9 @@ const PERIODS: RangeInclusive<Duration> = Duration::from_secs(1)..=DAY.saturatin
 const RETENTIONS: RangeInclusive<Duration> = Duration::from_secs(1)..=DAY.saturating_mul(3660);
 const RETRY_DELAYS: RangeInclusive<Duration> = Duration::ZERO..=DAY.saturating_mul(366);
 
+/// The longest default delay of a loop.
+const LOOP_DELAY: Duration = Duration::from_secs(30);
+
 /// An occasion on which a job should succeed once, such as one night's report. See [`Lock::once`](crate::Lock::once).
 ///
 /// ```
@@ -50,7 +53,13 @@ enum SlotKind {
 
 impl Slot {
     fn new(kind: SlotKind, attempts: u32) -> Self {
-        let rules = Rules { attempts, retry_after: Duration::ZERO, force: false, loop_time: None };
+        let rules = Rules {
+            attempts,
+            retry_after: Duration::ZERO,
+            has_default_delay: true,
+            force: false,
+            loop_time: None,
+        };
         Self { kind, retention: DAY, tag: None, rules, time: None }
     }
 
@@ -140,7 +149,7 @@ impl Slot {
     /// An attempt counts before the work starts, so a crash uses one. When all have failed, callers get
     /// [`ErrorKind::Exhausted`](crate::ErrorKind::Exhausted). Each caller applies its own limit to the shared count.
     ///
-    /// With several attempts, also set [`retry_after`](Self::retry_after), or one short outage can use them all.
+    /// [`retry_after`](Self::retry_after) sets the delay between them.
     ///
     /// # Errors
     ///
@@ -153,8 +162,10 @@ impl Slot {
         Ok(self)
     }
 
-    /// Sets the least time from a failure to the next attempt. By default there is none. After a crash, the time counts
-    /// from the start of the attempt.
+    /// Sets the least time from a failure to the next attempt. After a crash, the time counts from the start of the attempt.
+    ///
+    /// A scheduler's default is 30 s, or half of the interval divided by the [attempts](Self::attempts) if that is less. The default
+    /// does not apply after a run that a shutdown has cut short. For [`once`](crate::Lock::once), the default is zero.
     ///
     /// [`once`](crate::Lock::once) waits for it without holding the lock, or with a shorter `max_wait` fails
     /// with [`ErrorKind::TooSoon`](crate::ErrorKind::TooSoon).
@@ -165,6 +176,7 @@ impl Slot {
     pub fn retry_after(mut self, delay: Duration) -> Result<Self, Error> {
         limits::check("the delay between attempts", delay, RETRY_DELAYS).map_err(Error::invalid)?;
         self.rules.retry_after = delay;
+        self.rules.has_default_delay = false;
         Ok(self)
     }
 
@@ -245,6 +257,18 @@ impl Slot {
             }
         };
         let keep_job = if next_run.is_some() { KEEP_JOB } else { self.retention };
-        Ok(FixedSlot { id, next_run, retention: self.retention, keep_job, tag: self.tag, rules: self.rules })
+        let mut rules = self.rules;
+        if let Some(next) = next_run.as_ref().filter(|_| rules.has_default_delay && rules.loop_time.is_some())
+        {
+            rules.retry_after = loop_delay(next.due.since(next.start), rules.attempts);
+        }
+        Ok(FixedSlot { id, next_run, retention: self.retention, keep_job, tag: self.tag, rules })
     }
+}
+
+/// Returns the default delay of a loop, which leaves at least half of the `interval` for the work of its attempts.
+fn loop_delay(interval: Duration, attempts: u32) -> Duration {
+    let delay = LOOP_DELAY.min(interval / 2 / attempts);
+    // The server stores whole milliseconds.
+    Duration::new(delay.as_secs(), delay.subsec_millis() * 1_000_000)
 }

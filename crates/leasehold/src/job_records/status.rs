@@ -85,11 +85,45 @@ impl JobStatus {
     /// is running in that slot. A run of the `leasehold` command counts as failed if its leftover processes have timed
     /// out, although its slot is closed.
     ///
-    /// A run that was [handed over](Self::is_handed_over) counts only if no instance has taken it within a minute.
+    /// A run that was [handed over](Self::is_handed_over) counts only if no instance has taken it within a minute. It does not
+    /// clear an earlier failure.
     #[must_use]
     pub fn is_failed(&self) -> bool {
-        (self.attempts.failing && !self.is_running_elsewhere() && !self.is_handed_over())
-            || self.was_cut_short()
+        let is_excused =
+            (self.is_running_elsewhere() || self.is_handed_over()) && !self.hand_over_hides_failure();
+        (self.attempts.failing && !is_excused) || self.was_cut_short()
+    }
+
+    /// Returns `true` if the record of a hand-over has replaced that of a failure which no success had cleared.
+    fn hand_over_hides_failure(&self) -> bool {
+        let handed_over = self.attempts.failed().filter(|attempt| attempt.retry == Retry::HandedOver);
+        handed_over.is_some_and(|run| run.number > 1 || self.has_lost_run_before(run))
+    }
+
+    /// Returns `true` if a slot other than that of `run` was lost by a failure, and no run has succeeded since.
+    fn has_lost_run_before(&self, run: &SlotAttempt) -> bool {
+        let Some(lost) = self.counted.as_ref().filter(|lost| **lost != run.slot) else { return false };
+        let succeeded =
+            self.last_success().map(|last| last.slot.scheduled_at().unwrap_or(last.finished_at()));
+        succeeded.is_none() || succeeded < lost.scheduled_at()
+    }
+
+    /// Returns the run that a loop should finish, unless an attempt has started in its slot or in a later one.
+    #[cfg(feature = "schedule")]
+    pub(crate) fn unfinished_run(&self) -> Option<&SlotAttempt> {
+        let run = self.last_failure().filter(|run| self.attempts.failing && run.is_unfinished())?.attempt();
+        // The slot is in the future if the server's clock was set back.
+        let is_due = run.slot.due_span(self.read_at).is_some();
+        let is_taken = self.running().is_some_and(|running| running.slot == run.slot);
+        (is_due && !is_taken && !self.has_started_after(run)).then_some(run)
+    }
+
+    /// Returns `true` if the record shows an attempt for a later time than that of `run`. A slot in the future does not count.
+    #[cfg(feature = "schedule")]
+    pub(crate) fn has_started_after(&self, run: &SlotAttempt) -> bool {
+        let attempts = self.running().into_iter().chain(self.attempts.failed());
+        let slots = attempts.map(|attempt| &attempt.slot).chain(self.last_success().map(|last| &last.slot));
+        slots.filter_map(|slot| slot.due_span(self.read_at)).any(|span| Some(span.start) > run.scheduled_at())
     }
 
     /// Returns `true` if a scheduler has stopped its run for a shutdown within the last minute, and no other instance has
@@ -145,7 +179,10 @@ impl JobStatus {
     pub fn is_retry_due(&self) -> bool {
         let failed = self.attempts.failed().filter(|failed| self.next_run.is_some() || failed.number <= 10);
         failed.is_some_and(|failed| match (self.running(), failed.retry) {
+            // The job is failed because of an earlier slot, which no attempt in this one retries.
+            (_, Retry::HandedOver) if self.has_lost_run_before(failed) => false,
             (Some(running), _) if running.slot == failed.slot => self.is_failed(),
+            (_, Retry::HandedOver) => self.is_handed_over() && self.is_failed(),
             (_, Retry::After(delay)) => self.read_at < failed.time() + delay + OVERDUE_AFTER,
             _ => false,
         })
@@ -243,8 +280,8 @@ impl JobStatus {
         crate::calendar::Schedule::from_record(self.schedule()?, self.zone()?).ok()
     }
 
-    /// Returns the latest occurrences that were missed. They are recorded when a later occurrence starts; until then,
-    /// the job is [overdue](Self::is_overdue).
+    /// Returns the latest occurrences that were missed. They are recorded when a later occurrence starts, or when a scheduler
+    /// replaces the schedule. Until then, the job is [overdue](Self::is_overdue).
     #[must_use]
     pub fn missed(&self) -> Option<Missed> {
         self.missed

@@ -5,16 +5,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::{Level, warn};
+use tracing::Level;
 
 use super::open_slot::{Checked, OpenSlot};
-use crate::backend::api::{Share, SlotOp, Worker};
+use crate::backend::api::{LoopState, Share, SlotOp, Worker};
 use crate::base::Kind;
 use crate::engine::{self, Record};
 use crate::guard::Held;
 use crate::job_records::attempt::{Retry, bounded_error};
 use crate::job_records::rules::start::Refusal;
-use crate::job_records::{FailedAttempt, JobStatus, SlotAttempt, Success};
+use crate::job_records::{FailedAttempt, JobStatus, Missed, SlotAttempt, Success};
 use crate::primitives::Lock;
 use crate::types::busy::ClientHolder;
 use crate::types::{Error, ErrorKind, Phase};
@@ -39,6 +39,10 @@ impl OpenSlot {
     ///
     /// Other attempts under the same hold do not count as [nested](crate::Lock::once) in this one, because the
     /// client cannot tell when its work ends. Start an attempt with `once` if its work calls `once` for the same lock.
+    ///
+    /// On a server with replicas, the [default lease](crate::ClientBuilder::lease) now grows, so that a failover does not end the
+    /// attempt. It grows only after the usual 10 s if the job is due again within two minutes, or if the slot is named and has no
+    /// limit of attempts.
     ///
     /// Only a primary answers, and the replicas that the client requires have the attempt when this returns. Temporary
     /// failures are retried for as long as the hold lasts.
@@ -81,14 +85,16 @@ impl OpenSlot {
             // The reply may have arrived after the hold's deadline, and the work must not start without the lock.
             engine::ensure_held(context, record)?;
             attempt.is_nested = worker.is_nested;
-            // The job's record is used only for the reports below, and the default has nothing to report. The enclosing
-            // attempt has made them for a nested one.
-            let job = records.job.filter(|_| !attempt.is_nested).unwrap_or_default();
-            // Several instances can find the same missed occurrences, which should be reported once. Only the slot's
-            // first attempt reports them. The server has not recorded them if some have started after all, and they are
-            // then not reported.
-            attempt.missed = missed.filter(|missed| attempt.number == 1 && job.missed == Some(*missed));
-            report_earlier_runs(lock, &job, &attempt);
+            // The job's record belongs to the enclosing attempt of a nested one.
+            if !attempt.is_nested {
+                if slot.needs_grown_lease(records.read_at) {
+                    engine::grow_lease(context, record);
+                }
+                let job = JobStatus::combine(records.job.clone(), records.last_success.as_ref());
+                let succeeded = job.and_then(|job| job.success?.slot.scheduled_at());
+                attempt.last_success = succeeded.filter(|time| Some(*time) < attempt.scheduled_at());
+                report_earlier_runs(lock, &records.job.unwrap_or_default(), &attempt, missed);
+            }
             // The attempt is kept, so that it can be recorded as failed later if its result does not reach the server.
             // `resend_failure` skips a failure without an error text, so it is not sent while the work is running.
             let failure = FailedAttempt { attempt: attempt.clone(), error: None, exit_code: None };
@@ -154,9 +160,7 @@ impl OpenSlot {
         }
         let records = engine::slot_request_while_held(&lock.driver.context, record, op).await?;
         self.0.unrecorded.lock().take();
-        records
-            .success
-            .ok_or_else(|| Error::new(ErrorKind::Protocol, "the slot is still open").with_lock(lock.name()))
+        records.success.ok_or_else(|| still_open(lock.name()))
     }
 
     /// Returns an attempt with the number 0, which stands for work that cannot start, such as a missing program. Sends
@@ -181,11 +185,23 @@ impl OpenSlot {
             number: 0,
             id: *id,
             holder: Box::new(holder),
-            missed: None,
+            last_success: None,
             retry: Retry::After(Duration::ZERO),
             by_loop: false,
             is_nested: false,
         }
+    }
+
+    /// Returns `attempt` as one that a shutdown has cut short. If that is passed to [`record_failure`](Self::record_failure), a
+    /// scheduler repeats the run without its default [delay](crate::Slot::retry_after).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn interrupted_attempt(&self, attempt: &SlotAttempt) -> SlotAttempt {
+        let retry = match attempt.retry {
+            Retry::After(_) if self.slot().rules.has_default_delay => Retry::After(Duration::ZERO),
+            retry => retry,
+        };
+        SlotAttempt { retry, ..attempt.clone() }
     }
 
     /// Records that `attempt` has failed, with the first 512 bytes of `error` and the exit code of a program. This also
@@ -207,6 +223,34 @@ impl OpenSlot {
         error: &str,
         exit_code: Option<i32>,
     ) -> Result<(), Error> {
+        self.end_attempt(attempt, error, exit_code, None).await
+    }
+
+    /// Records that `attempt` is handed over. Temporary failures are retried for as long as `held` lasts, as for a success.
+    pub(super) async fn record_hand_over(
+        &self,
+        attempt: &SlotAttempt,
+        description: &str,
+        held: &Held,
+    ) -> Result<(), Error> {
+        // As in `record_success`, `stall_after` must not end the hold because of the work's last step.
+        held.progress();
+        let attempt = SlotAttempt { retry: Retry::HandedOver, ..attempt.clone() };
+        match self.end_attempt(&attempt, description, None, Some(&held.record)).await {
+            // A failover may have ended the hold, and the server accepts the record without it.
+            Err(_) if !held.is_held() => self.end_attempt(&attempt, description, None, None).await,
+            result => result,
+        }
+    }
+
+    /// Records the end of an attempt that has not succeeded. With a `hold`, the request is retried for as long as that lasts.
+    async fn end_attempt(
+        &self,
+        attempt: &SlotAttempt,
+        error: &str,
+        exit_code: Option<i32>,
+        hold: Option<&Record>,
+    ) -> Result<(), Error> {
         let Checked { lock, id, .. } = &*self.0;
         let slot = self.slot();
         if (attempt.id, &attempt.slot) != (*id, &slot.id) {
@@ -225,12 +269,16 @@ impl OpenSlot {
             }
             unrecorded.clone_from(&failure);
         }
-        let records = lock.slot_request(SlotOp::Fail { slot, failure: &failure }).await?;
+        let op = SlotOp::Fail { slot, failure: &failure };
+        let records = match hold {
+            Some(record) => engine::slot_request_while_held(&lock.driver.context, record, op).await?,
+            None => lock.slot_request(op).await?,
+        };
         self.0.unrecorded.lock().take();
         // No start has recorded the schedule, or made the job due at the following slot.
         if attempt.number == 0 && slot.next_run.is_some() {
             let replaces = records.job.as_ref().is_none_or(|job| job.next_run.is_none());
-            lock.slot_request(SlotOp::Register { slot, replaces, pause: None, success: None }).await?;
+            lock.slot_request(SlotOp::Register { slot, replaces, of_loop: LoopState::default() }).await?;
         }
         Ok(())
     }
@@ -244,16 +292,6 @@ impl OpenSlot {
             return Ok(());
         };
         self.record_failure(&attempt, &error, exit_code).await
-    }
-
-    /// Records a failure, and returns whether that has worked. If not, the attempt still counts as failed, but has no
-    /// description.
-    pub(crate) async fn record_failure_or_warn(&self, attempt: &SlotAttempt, description: &str) -> bool {
-        let result = self.record_failure(attempt, description, None).await;
-        if let Err(error) = &result {
-            warn!(lock = self.0.lock.name(), "cannot record why the work failed: {error}");
-        }
-        result.is_ok()
     }
 
     /// Returns the holder that the slot's records name: the hold's owner, with the label of the handle that checked the
@@ -283,10 +321,17 @@ impl OpenSlot {
     }
 }
 
+/// Returns the error for a server that has not recorded a success.
+pub(super) fn still_open(lock: &str) -> Error {
+    Error::new(ErrorKind::Protocol, "the slot is still open").with_lock(lock)
+}
+
 /// Logs the losses that no process could report before `attempt` started.
-fn report_earlier_runs(lock: &Lock, job: &JobStatus, attempt: &SlotAttempt) {
+fn report_earlier_runs(lock: &Lock, job: &JobStatus, attempt: &SlotAttempt, missed: Option<Missed>) {
     let name = lock.name().escape_debug();
-    if let Some(missed) = attempt.missed {
+    // Several instances can find the same missed occurrences, so only the slot's first attempt reports them. The server has
+    // not recorded them if some have started after all.
+    if let Some(missed) = missed.filter(|missed| attempt.number == 1 && job.missed == Some(*missed)) {
         lock.alert(Level::WARN, &format!("{name} missed {missed}"));
     }
     // `is_failed` excludes an old failure from which the job has recovered.
@@ -297,7 +342,7 @@ fn report_earlier_runs(lock: &Lock, job: &JobStatus, attempt: &SlotAttempt) {
     if failure.error.is_none() {
         lock.alert(Level::WARN, &format!("the last run of {name}, for {slot:?}, failed: {failure}"));
     } else if failure.is_handed_over() && is_replaced {
-        let cause = "a later occurrence was due before another instance could start it";
+        let cause = "no instance has taken it before a later occurrence started";
         lock.alert(
             Level::WARN,
             &format!("the run of {name} for {slot} was handed over, but is lost: {cause}"),

@@ -17,10 +17,11 @@ pub(super) struct Claim {
 }
 
 impl Claim {
-    /// Moves on to `occurrence`, and logs an error if another scheduler of the client is there.
-    pub(super) fn reach(&mut self, lock: &Lock, occurrence: SystemTime) {
+    /// Moves on to `occurrence`, and logs an error if another scheduler of the client is there. Returns `false` if this
+    /// scheduler had reached it before.
+    pub(super) fn reach(&mut self, lock: &Lock, occurrence: SystemTime) -> bool {
         if self.occurrence == Some(occurrence) {
-            return;
+            return false;
         }
         let is_first = lock.driver.context.reached_slots.lock().insert(key(lock, occurrence));
         *self = Self { occurrence: Some(occurrence), lock: is_first.then(|| lock.clone()) };
@@ -33,6 +34,7 @@ impl Claim {
             );
             lock.alert(Level::ERROR, &message);
         }
+        true
     }
 }
 

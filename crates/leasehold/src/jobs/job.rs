@@ -11,7 +11,7 @@ use std::time::Duration;
 use tracing::warn;
 
 use super::read::SCHEDULE_LOG;
-use crate::backend::api::{SlotOp, SlotRecords};
+use crate::backend::api::{LoopState, SlotOp, SlotRecords};
 use crate::job_records::fixed_slot::KEEP_JOB;
 use crate::job_records::{JobStatus, Slot, Success};
 use crate::primitives::Lock;
@@ -147,11 +147,6 @@ impl Lock {
         if let Some(schedule) = slot.schedule() {
             self.check_host_zone(schedule, before.job.as_ref())?;
         }
-        self.register_after(slot, &before).await
-    }
-
-    /// The second command of `register_job`. `before` is the reply to the first.
-    pub(super) async fn register_after(&self, slot: &Slot, before: &SlotRecords) -> Result<JobStatus, Error> {
         // Registering a slot makes the job due at the following one, so this needs the slot that has begun by the
         // server's time. `at` replaces any time that the caller has set, and keeps `fix` from choosing an occurrence
         // that is about to begin. `fix` then computes the slot's ID, and does not use its own argument.
@@ -160,10 +155,7 @@ impl Lock {
         if slot.next_run.is_none() {
             return Err(self.invalid("a named slot has no schedule to register".to_owned()));
         }
-        self.warn_of_other_schedule(&slot, before.job.as_ref());
-        // `replaces: true` overwrites another schedule in the record. `pause: None` leaves any pause as it is. Only a
-        // scheduler passes one, to restore it after a loss of data.
-        let register = SlotOp::Register { slot: &slot, replaces: true, pause: None, success: None };
+        let register = SlotOp::Register { slot: &slot, replaces: true, of_loop: LoopState::default() };
         // Registering creates the record if there is none, so the default is not expected to be used.
         Ok(status(*self.slot_request(register).await?).unwrap_or_default())
     }

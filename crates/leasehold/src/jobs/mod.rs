@@ -15,9 +15,12 @@
 pub(crate) mod once;
 #[cfg(feature = "schedule")]
 pub(crate) mod scheduled_run;
+pub(crate) mod slot_run;
 
 mod alert;
 mod attempt;
+#[cfg(feature = "schedule")]
+mod backlog;
 #[cfg(feature = "schedule")]
 mod claim;
 #[cfg(feature = "schedule")]
@@ -26,19 +29,25 @@ mod due;
 mod host_zone;
 mod job;
 mod open_slot;
+#[cfg(feature = "schedule")]
+mod plan;
 mod read;
 #[cfg(feature = "schedule")]
 mod reconcile;
 mod retry;
 #[cfg(feature = "schedule")]
+mod run_limit;
+#[cfg(feature = "schedule")]
 mod scheduler;
+#[cfg(feature = "schedule")]
+mod standby;
 
 pub use crate::job_records::{
     FailedAttempt, JobStatus, Missed, Once, Pause, Ran, Slot, SlotAttempt, Success,
 };
 pub use attempt::Start;
-pub use once::SlotRun;
 pub use open_slot::{OpenSlot, SlotState};
+pub use slot_run::SlotRun;
 #[cfg(feature = "schedule")]
 #[cfg_attr(docsrs, doc(cfg(feature = "schedule")))]
-pub use {crate::calendar::Schedule, scheduler::Scheduler};
+pub use {crate::calendar::Schedule, run_limit::RunLimit, scheduler::Scheduler};

@@ -8,19 +8,16 @@
 //! work observe the hold, while the `Guard` owns and releases it.
 
 use std::any::type_name;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
-
-use super::attempt::Start;
-use super::open_slot::{OpenSlot, SlotState};
+use super::attempt::{Start, still_open};
+use super::open_slot::SlotState;
+use super::slot_run::{Finished, RunEnd, SlotRun};
+use crate::base::LostReason;
 use crate::engine::{self, IfAbandoned, RunningCall, WorkKind};
-use crate::guard::held::SlotWork;
-use crate::guard::{Guard, Held};
-use crate::job_records::attempt::Retry;
-use crate::job_records::{Once, Ran, Slot, SlotAttempt, Success};
+use crate::guard::Held;
+use crate::guard::single::warn_if_unreleased;
+use crate::job_records::{Once, Ran, Slot, Success};
 use crate::primitives::Lock;
 use crate::primitives::deadline::Deadline;
 use crate::types::Error;
@@ -117,7 +114,11 @@ impl Lock {
             // If this future is dropped during the work, the client releases the lock and logs a warning.
             Entry::Started(run, call) => {
                 let held = run.held();
-                run.execute(&held, &call, IfAbandoned::ReleaseAndWarn, || work(held.clone())).await
+                let result =
+                    run.guard.run_work(&call, IfAbandoned::ReleaseAndWarn, || work(held.clone())).await;
+                let end = end_of_work(&result, &held, &call);
+                // Boxed, to keep the future of this call small.
+                into_once(result, Box::pin(run.finish(end)).await)
             }
             Entry::Closed(success) => Ok(Once::AlreadyDone(success)),
         }
@@ -194,104 +195,40 @@ pub(crate) enum Entry {
     Closed(Success),
 }
 
-/// An attempt that has been counted, and the hold under which its work must run.
-///
-/// Record the result through [`slot`](Self::slot) before releasing the guard. Otherwise the attempt counts as failed.
-#[derive(Debug)]
-#[must_use = "an attempt that is dropped counts as failed"]
-#[non_exhaustive]
-pub struct SlotRun {
-    /// The hold.
-    pub guard: Guard,
-    /// The slot, which records the result.
-    pub slot: OpenSlot,
-    /// The attempt.
-    pub attempt: SlotAttempt,
+/// The result of the work, or the reason why its hold has ended first.
+type WorkResult<T, E> = Result<Result<T, E>, LostReason>;
+
+/// Returns the end of the run whose work has had the view `held`.
+pub(crate) fn end_of_work<T, E>(result: &WorkResult<T, E>, held: &Held, call: &RunningCall) -> RunEnd {
+    match result {
+        Ok(Ok(_)) => call.stop_error().map_or(RunEnd::Succeeded, RunEnd::Stopped),
+        Ok(Err(_)) => RunEnd::Failed(describe_error::<E>(held)),
+        Err(reason) => RunEnd::Lost(*reason),
+    }
 }
 
-impl SlotRun {
-    pub(super) fn new(mut guard: Guard, slot: OpenSlot, attempt: SlotAttempt) -> Self {
-        *slot.0.running.lock() = Some(guard.begin_attempt(&attempt));
-        Self { guard, slot, attempt }
-    }
-
-    /// Runs `work` while the lock is held, records its result and releases the lock. The guard must have its turn,
-    /// and `held` is the [view](Self::held) that `work` uses.
-    ///
-    /// The requests are boxed, to keep the future of `once` small.
-    pub(crate) async fn execute<T, E, W>(
-        self,
-        held: &Held,
-        call: &RunningCall,
-        if_abandoned: IfAbandoned,
-        work: impl FnOnce() -> W,
-    ) -> Result<Once<T, E>, Error>
-    where
-        W: Future<Output = Result<T, E>>,
-    {
-        // The outer error means that the hold ended and the work was dropped. The inner result is the work's own.
-        // `if_abandoned` says what happens to the lock if this future is dropped during the work.
-        match self.guard.run_work(call, if_abandoned, work).await {
-            Ok(Ok(output)) => {
-                // The result is recorded before the release. Otherwise the next holder would find the slot open, and
-                // run the work again.
-                let record = Box::pin(record_completion(&self.slot, &self.attempt, held, call)).await;
-                Ok(Once::Ran(Ran {
-                    output,
-                    record,
-                    release: self.guard.release().await,
-                    lock: held.lock().to_owned(),
-                }))
-            }
-            Ok(Err(error)) => {
-                Box::pin(record_error::<E>(&self.slot, &self.attempt, held)).await;
-                self.guard.release_or_warn().await;
-                Ok(Once::Failed(error))
-            }
-            Err(reason) => {
-                // The hold has ended, so there is nothing to release. The server records a failure without the lock,
-                // because losing the lock is one way to fail.
-                let error = Error::lost(reason);
-                Box::pin(self.slot.record_failure_or_warn(&self.attempt, &error.to_string())).await;
-                Err(error.with_lock(held.lock()))
-            }
+/// Returns the result of a call of `once` that has run its work.
+pub(crate) fn into_once<T, E>(result: WorkResult<T, E>, finished: Finished) -> Result<Once<T, E>, Error> {
+    let Finished { lock, end, record, release } = finished;
+    match result {
+        Ok(Ok(output)) => {
+            let record = match end {
+                RunEnd::Stopped(request) => Err(request.with_lock(&lock)),
+                _ => record.and_then(|success| success.ok_or_else(|| still_open(&lock))),
+            };
+            Ok(Once::Ran(Ran { output, record, release, lock }))
         }
-    }
-
-    /// Returns the view of the hold that the work receives.
-    pub(crate) fn held(&self) -> Held {
-        // The work reads `attempt` with `Held::slot_attempt`, and sets `error` with `Held::describe_failure`.
-        let work = SlotWork {
-            attempt: self.attempt.clone(),
-            error: Mutex::new(None),
-            is_handed_over: AtomicBool::new(false),
-        };
-        Held { work: Some(Arc::new(work)), ..self.guard.held() }
+        Ok(Err(error)) => {
+            warn_if_unreleased(&release);
+            Ok(Once::Failed(error))
+        }
+        Err(reason) => Err(Error::lost(reason).with_lock(&lock)),
     }
 }
 
-/// Records that the work has returned `Ok`. That is a failure if it may have returned early because it was asked to
-/// stop.
-pub(crate) async fn record_completion(
-    slot: &OpenSlot,
-    attempt: &SlotAttempt,
-    held: &Held,
-    call: &RunningCall,
-) -> Result<Success, Error> {
-    let Some(error) = call.stop_error() else { return slot.record_success(held).await };
-    slot.record_failure_or_warn(attempt, &error.to_string()).await;
-    Err(error.with_lock(held.lock()))
-}
-
-/// Records that the work with the view `held` has returned an error of the type `E`, which need not implement `Display`.
-pub(crate) async fn record_error<E>(slot: &OpenSlot, attempt: &SlotAttempt, held: &Held) {
-    let Some(work) = &held.work else { return };
-    // The text is present only if it was set with `Held::describe_failure`.
-    let described = work.error.lock().take();
-    let description =
-        described.unwrap_or_else(|| format!("the work returned an error of type {}", type_name::<E>()));
-    let retry = if work.is_handed_over.load(Ordering::Relaxed) { Retry::HandedOver } else { attempt.retry };
-    if !slot.record_failure_or_warn(&SlotAttempt { retry, ..attempt.clone() }, &description).await {
-        work.is_handed_over.store(false, Ordering::Relaxed);
-    }
+/// Returns the text that the work has set with `Held::describe_failure`. `E` need not implement `Display`, so the default is
+/// its name.
+fn describe_error<E>(held: &Held) -> String {
+    let described = held.work.as_ref().and_then(|work| work.error.lock().take());
+    described.unwrap_or_else(|| format!("the work returned an error of type {}", type_name::<E>()))
 }

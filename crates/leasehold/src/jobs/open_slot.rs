@@ -35,8 +35,8 @@ impl Lock {
     ///
     /// This is the first step of [`once`](Self::once), for callers that manage the guard themselves. See [`OpenSlot`].
     ///
-    /// It logs a warning with the target `leasehold::schedule` if the job last ran on another schedule, or if a run of
-    /// an earlier period or occurrence still holds the lock.
+    /// It logs a warning with the target `leasehold::schedule` if the hosts [disagree on the
+    /// schedule](crate::JobStatus::conflicting_schedule), or if a run of an earlier period or occurrence still holds the lock.
     ///
     /// # Errors
     ///
@@ -100,18 +100,10 @@ impl Lock {
         // `start` needs the schedule to reconcile.
         let schedule =
             slot.schedule().cloned().or_else(|| super::reconcile::recognize_occurrence(&mut fixed, &records));
-        // The owner counter only supplies a number that is unique within this client. No lock is acquired.
-        let id = self.driver.context.new_owner().count;
         let open = OpenSlot(Arc::new(Checked {
-            lock: self.clone(),
-            slot: fixed,
-            id,
             #[cfg(feature = "schedule")]
             schedule,
-            reconciled: OnceLock::new(),
-            records,
-            running: Mutex::default(),
-            unrecorded: Mutex::default(),
+            ..Checked::new(self, fixed, records)
         }));
         match open.refusal(&open.0.records) {
             Some(Refusal::Paused(pause)) => return Err(open.paused(pause, open.0.records.read_at)),
@@ -173,7 +165,8 @@ pub(super) struct Checked {
     slot: FixedSlot,
     /// Identifies the attempts that start from this check, so that the server counts a repeated request only once.
     pub(super) id: u64,
-    /// The schedule with which the first start reconciles. It is `None` unless the slot is an occurrence.
+    /// The schedule with which the first start reconciles. It is `None` unless the slot is an occurrence that
+    /// was read without the lock.
     #[cfg(feature = "schedule")]
     pub(super) schedule: Option<crate::calendar::Schedule>,
     /// The slot of an occurrence and the runs missed before it, as the first start found them under the lock.
@@ -189,7 +182,39 @@ pub(super) struct Checked {
     pub(super) unrecorded: Mutex<Option<(FailedAttempt, Arc<Stop>)>>,
 }
 
+impl Checked {
+    fn new(lock: &Lock, slot: FixedSlot, records: Box<SlotRecords>) -> Self {
+        Self {
+            lock: lock.clone(),
+            slot,
+            // The owner counter only supplies a number that is unique within this client. No lock is acquired.
+            id: lock.driver.context.new_owner().count,
+            #[cfg(feature = "schedule")]
+            schedule: None,
+            reconciled: OnceLock::new(),
+            records,
+            running: Mutex::default(),
+            unrecorded: Mutex::default(),
+        }
+    }
+}
+
 impl OpenSlot {
+    /// Returns the slot of an occurrence whose `records` a loop has read under the lock, so that `start` need not read them.
+    #[cfg(feature = "schedule")]
+    pub(super) fn read_under_lock(
+        lock: &Lock,
+        schedule: &crate::calendar::Schedule,
+        slot: FixedSlot,
+        records: Box<SlotRecords>,
+    ) -> Self {
+        let missed = super::reconcile::missed_before(schedule, &slot, &records);
+        Self(Arc::new(Checked {
+            reconciled: (slot.clone(), missed).into(),
+            ..Checked::new(lock, slot, records)
+        }))
+    }
+
     /// Returns what was left of the [delay](Slot::retry_after) after a failure when the slot was checked.
     #[must_use]
     pub fn retry_in(&self) -> Duration {
@@ -208,7 +233,7 @@ impl OpenSlot {
     }
 
     /// Returns the attempt that was running in this slot when it was checked.
-    pub(super) fn running(&self) -> Option<&SlotAttempt> {
+    fn running(&self) -> Option<&SlotAttempt> {
         self.0.records.attempts.running.as_ref()
     }
 
@@ -239,14 +264,7 @@ impl OpenSlot {
 
     /// Returns the error for a slot that `pause` skips.
     pub(super) fn paused(&self, pause: &Pause, now: ServerTime) -> Error {
-        // A job does not catch up after a pause. One that has ended therefore still skips the occurrences within it,
-        // and earlier ones that were late and had not started.
-        let message = if pause.lasts_past(now) {
-            format!("the job is {pause}")
-        } else {
-            format!("the job does not catch up on this occurrence, because it was {pause}")
-        };
-        Error::new(ErrorKind::Paused, message).with_lock(self.0.lock.name())
+        Error::new(ErrorKind::Paused, pause.describe_skip(now)).with_lock(self.0.lock.name())
     }
 
     /// Returns the error for a slot whose next attempt may start only after `delay`.

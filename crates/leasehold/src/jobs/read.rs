@@ -9,9 +9,9 @@
 
 use std::time::SystemTime;
 
-use tracing::warn;
+use tracing::{info, warn};
 
-use crate::backend::api::{SlotOp, SlotRecords};
+use crate::backend::api::{LoopState, SlotOp, SlotRecords};
 use crate::engine;
 use crate::guard::scope;
 use crate::job_records::fixed_slot::{EARLY_START, FixedSlot};
@@ -42,13 +42,13 @@ impl Lock {
         }
         // A forced run is a person's one-off rerun. It does not count as a use of its schedule, so it records no
         // conflict.
-        if self.warn_of_other_schedule(fixed, records.job.as_ref()) && !slot.rules.force {
+        if self.note_other_schedule(fixed, records.job.as_ref()) && !slot.rules.force {
             // Record that this schedule is in use. If a host with the other schedule always closes the slots first,
             // this host never starts an attempt, and the job's status would not show the conflict.
-            // `replaces: false` keeps the recorded schedule, and `pause: None` leaves any pause as it is.
-            let register = SlotOp::Register { slot: fixed, replaces: false, pause: None, success: None };
-            if let Err(error) = self.slot_request(register).await {
-                warn!(lock = self.name(), "cannot record that the schedules differ: {error}");
+            let register = SlotOp::Register { slot: fixed, replaces: false, of_loop: LoopState::default() };
+            match self.slot_request(register).await {
+                Ok(registered) => registered.job.iter().for_each(|job| self.warn_of_conflict(job)),
+                Err(error) => warn!(lock = self.name(), "cannot record that the schedules differ: {error}"),
             }
         }
         #[cfg(feature = "schedule")]
@@ -65,20 +65,9 @@ impl Lock {
         held.is_some_and(|held| held.record.usage().attempts.is_nested(&slot.id))
     }
 
-    /// Sends a request that needs no hold. In the reply, it updates the job's lost runs and its next run for what the
-    /// server has not recorded: a crashed attempt, and the occurrences that a pause skips.
+    /// Sends a request that needs no hold, and [completes](complete) its reply.
     pub(super) async fn slot_request(&self, op: SlotOp<'_>) -> Result<Box<SlotRecords>, Error> {
-        let mut records = engine::slot_request(&self.driver.context, &self.spec.keys, op).await?;
-        if let Some(job) = &mut records.job {
-            // The server counts a crash as a lost run only at the next start, so this counts it now if its slot allows
-            // no retry. The start of a later slot would also make it a lost run, but none is starting, so the argument
-            // is `None`.
-            job.count_failure(None, job.read_at);
-            // The server cannot evaluate a schedule, so each reader moves the due time past the pause.
-            job.skip_pause();
-            job.holder.clone_from(&records.holder);
-        }
-        Ok(records)
+        engine::slot_request(&self.driver.context, &self.spec.keys, op).await.map(complete)
     }
 
     /// Warns if the lock's holder is not working on the slot that is scheduled at `time`, but on an earlier one.
@@ -101,18 +90,17 @@ impl Lock {
         warn!(target: SCHEDULE_LOG, lock = name, "{} cannot start for {}: {run} still holds the lock", name.escape_debug(), timestamp(time));
     }
 
-    /// Warns and returns `true` if `slot` is an occurrence of another schedule than the job has on the server.
-    pub(super) fn warn_of_other_schedule(&self, slot: &FixedSlot, job: Option<&JobStatus>) -> bool {
-        // `own` is this host's schedule, and `known` is the recorded one. Only cron schedules are compared, so `own` is
-        // `None` for a period or a named slot.
+    /// Logs and returns `true` if `slot` is an occurrence of another schedule than the job has on the server. That is no
+    /// warning, because it is normal just after a change.
+    fn note_other_schedule(&self, slot: &FixedSlot, job: Option<&JobStatus>) -> bool {
+        // Only cron schedules are compared, so `own` is `None` for a period or a named slot.
         let own = slot.next_run.as_ref().filter(|_| slot.id.period().is_none());
         let Some((own, known)) = own.zip(job.and_then(|job| job.next_run.as_ref())) else { return false };
         if own.fingerprint != known.fingerprint {
-            warn!(
+            info!(
                 target: SCHEDULE_LOG,
                 lock = self.name(),
-                "the schedule of {} is {:?} in {} here, but {:?} in {} on the server; unless it was just changed, the \
-                 hosts disagree and the job runs on both schedules",
+                "the schedule of {} is {:?} in {} here, but {:?} in {} on the server",
                 self.name().escape_debug(),
                 own.schedule,
                 own.zone,
@@ -122,4 +110,36 @@ impl Lock {
         }
         own.fingerprint != known.fingerprint
     }
+
+    /// Warns if two schedules have been in use together for longer than a deployment takes.
+    pub(super) fn warn_of_conflict(&self, job: &JobStatus) {
+        let Some(((other, zone), known)) = job.conflicting_schedule().zip(job.next_run.as_ref()) else {
+            return;
+        };
+        warn!(
+            target: SCHEDULE_LOG,
+            lock = self.name(),
+            "the hosts disagree on the schedule of {}, so it runs at {:?} in {} and at {other:?} in {}; give all hosts the \
+             same schedule",
+            self.name().escape_debug(),
+            known.schedule,
+            known.zone.escape_debug(),
+            zone.escape_debug(),
+        );
+    }
+}
+
+/// Updates the job in a reply for what the server has not recorded: a crashed attempt, and the occurrences that a pause
+/// skips.
+pub(super) fn complete(mut records: Box<SlotRecords>) -> Box<SlotRecords> {
+    if let Some(job) = &mut records.job {
+        // The server counts a crash as a lost run only at the next start, so this counts it now if its slot allows
+        // no retry. The start of a later slot would also make it a lost run, but none is starting, so the argument
+        // is `None`.
+        job.count_failure(None, job.read_at);
+        // The server cannot evaluate a schedule, so each reader moves the due time past the pause.
+        job.skip_pause();
+        job.holder.clone_from(&records.holder);
+    }
+    records
 }

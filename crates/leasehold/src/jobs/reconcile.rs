@@ -77,10 +77,14 @@ impl Lock {
         if known != recorded_run(schedule, checked) {
             self.share_occurrence(schedule, &mut slot, &records);
         }
-        // The missed occurrences are those from the recorded due time up to, but not including, this slot.
-        let missed = known.and_then(|known| zone_rules::missed(schedule, slot.next_run.as_ref()?, known));
+        let missed = missed_before(schedule, &slot, &records);
         Ok((slot, missed))
     }
+}
+
+/// Returns the occurrences from the recorded due time up to, but not including, `slot`.
+pub(super) fn missed_before(schedule: &Schedule, slot: &FixedSlot, records: &SlotRecords) -> Option<Missed> {
+    zone_rules::missed(schedule, slot.next_run.as_ref()?, recorded_run(schedule, records)?)
 }
 
 /// Makes a named slot an occurrence of the job's recorded schedule if its name is one, and returns that schedule.

@@ -3,19 +3,30 @@
 use std::fmt::Display;
 use std::future::pending;
 use std::panic::AssertUnwindSafe;
-use std::sync::atomic::Ordering::Relaxed;
 
 use futures_util::FutureExt as _;
 use tracing::{Level, info};
 
-use super::once::SlotRun;
 use super::read::SCHEDULE_LOG;
 use super::scheduler::Scheduler;
-use crate::base::panic;
+use super::slot_run::{Finished, RunEnd, SlotRun};
+use crate::base::{Moment, panic};
 use crate::engine::{IfAbandoned, RunningCall, WorkKind};
 use crate::guard::Held;
-use crate::job_records::{Once, Ran, SlotAttempt};
-use crate::types::{Error, ErrorKind};
+use crate::guard::single::warn_if_unreleased;
+use crate::job_records::SlotAttempt;
+use crate::job_records::attempt::Retry;
+use crate::primitives::Lock;
+use crate::types::Error;
+#[cfg(doc)]
+use crate::types::ErrorKind;
+
+/// A run of a loop, from the start of its attempt.
+pub(crate) struct ScheduledRun {
+    pub(crate) run: SlotRun,
+    pub(crate) call: RunningCall,
+    started: Moment,
+}
 
 impl Scheduler {
     /// Runs `work` for each occurrence that this instance wins, until the client [closes](crate::Client::close_within).
@@ -36,9 +47,8 @@ impl Scheduler {
     ///
     /// A nested call of `once` that has seen the request uses an attempt of its own slot, so allow that slot several.
     ///
-    /// If no instance takes the run within a minute, the job [counts as failed](crate::JobStatus::is_failed). One can still take it
-    /// until the next occurrence is due. From that time, the run is [lost](crate::JobStatus::lost_runs), which the next run logs as
-    /// a warning.
+    /// If no instance takes the run within a minute, the job [counts as failed](crate::JobStatus::is_failed). The run stays
+    /// [unfinished](Self#unfinished-runs), so a later instance can still take it.
     ///
     /// These runs use their attempt, as any other failure does:
     ///
@@ -47,7 +57,7 @@ impl Scheduler {
     /// - A run that has only taken a [`stop_token`](Held::stop_token), and returns `Ok`. It may or may not have finished, so return
     ///   an error to hand it over.
     /// - A run in which only a nested call has taken such a token, whatever the run returns.
-    /// - A run whose hand-over does not reach the server in three attempts.
+    /// - A run whose hand-over does not reach the server before closing ends its hold.
     ///
     /// # Errors
     ///
@@ -66,8 +76,8 @@ impl Scheduler {
         W: Future<Output = Result<(), E>>,
     {
         self.begin_loop()?;
-        while let Some((run, call)) = self.next_in_loop().await? {
-            self.execute(run, &call, &mut work).await;
+        while let Some(scheduled) = self.next_in_loop().await? {
+            scheduled.execute(&mut work).await;
         }
         Ok(())
     }
@@ -116,10 +126,10 @@ impl Scheduler {
         mut work: impl AsyncFnMut(Held, SlotAttempt) -> Result<(), E>,
     ) -> Result<(), Error> {
         self.begin_loop()?;
-        while let Some((run, call)) = self.next_in_loop().await? {
+        while let Some(scheduled) = self.next_in_loop().await? {
             let work = &mut work;
             // The braces move the reference out of the closure, so that the returned future can keep borrowing it.
-            self.execute(run, &call, |held, attempt| { work }(held, attempt)).await;
+            scheduled.execute(|held, attempt| { work }(held, attempt)).await;
         }
         Ok(())
     }
@@ -131,7 +141,7 @@ impl Scheduler {
 
     /// Like [`next`](Self::next), but returns `None` at closing, and logs any other error. The caller of a loop in a spawned
     /// task or in `join!` may not see that error before the shutdown.
-    pub(crate) async fn next_in_loop(&mut self) -> Result<Option<(SlotRun, RunningCall)>, Error> {
+    pub(crate) async fn next_in_loop(&mut self) -> Result<Option<ScheduledRun>, Error> {
         let result = self.next_with(pending::<()>(), |guard| guard.begin_call(WorkKind::Scheduled)).await;
         let lock = &self.planner.lock;
         match result {
@@ -141,100 +151,95 @@ impl Scheduler {
                 lock.alert(Level::ERROR, &format!("the scheduler of {name} has stopped: {error}"));
                 Err(error)
             }
-            next => next,
+            Ok(next) => {
+                Ok(next.map(|(run, call)| ScheduledRun { run, call, started: lock.driver.context.now() }))
+            }
         }
-    }
-
-    async fn execute<E: Display, W>(
-        &self,
-        mut run: SlotRun,
-        call: &RunningCall,
-        work: impl FnOnce(Held, SlotAttempt) -> W,
-    ) where
-        W: Future<Output = Result<(), E>>,
-    {
-        let attempt = &run.attempt.clone();
-        if let Err(error) = run.guard.take_turn().await {
-            return self.report(attempt, &run.guard, Err(error));
-        }
-        let held = &run.held();
-        // Dropping the future is an ordinary way to end a loop, so `ReleaseLater` frees the lock without the warning that
-        // `once` logs.
-        let result = run.execute(held, call, IfAbandoned::ReleaseLater, || async move {
-            let work = async { work(held.clone(), attempt.clone()).await };
-            // A panic becomes a failed attempt, so that it does not end the loop.
-            conclude(held, call, AssertUnwindSafe(work).catch_unwind().await)
-        });
-        self.report(attempt, held, result.await);
-    }
-
-    /// Logs a run that did not end well. No caller receives its failure, so that is an error unless a retry follows.
-    pub(crate) fn report(&self, attempt: &SlotAttempt, held: &Held, result: Result<Once<(), String>, Error>) {
-        let number = attempt.number();
-        let lock = &self.planner.lock;
-        let run = format!("attempt {number} of {} for {}", lock.name().escape_debug(), attempt.slot());
-        let advice = if self.planner.is_last_without_delay(number) {
-            "; all attempts ran without a delay between them, so set `Slot::retry_after` to outlast an outage"
-        } else {
-            ""
-        };
-        let problem = match result {
-            Ok(Once::Failed(cause))
-                if held.work.as_ref().is_some_and(|work| work.is_handed_over.load(Relaxed)) =>
-            {
-                return info!(target: SCHEDULE_LOG, lock = lock.name(), "{run} is handed over: {cause:?}");
-            }
-            Ok(Once::Failed(error)) => format!("failed: {error:?}{advice}"),
-            // The work returned `Ok` after it was asked to stop, which is recorded as a failure.
-            Ok(Once::Ran(Ran { record: Err(error), .. }))
-                if matches!(error.kind(), ErrorKind::Stopped | ErrorKind::Closed) =>
-            {
-                format!("failed: {error}")
-            }
-            Ok(Once::Ran(Ran { record: Err(error), .. })) => {
-                format!("succeeded, but is not recorded: {error}")
-            }
-            Ok(_) => return,
-            // The hold ended before the work completed.
-            Err(error) => format!("was stopped: {error}{advice}"),
-        };
-        let context = &held.driver.context;
-        let was_ended_on_purpose = held.record.stop().is_requested_directly();
-        let duration = context.now().since(held.record.acquired_at);
-        let is_final = self.planner.is_last(attempt, duration) && !was_ended_on_purpose;
-        lock.alert(if is_final { Level::ERROR } else { Level::WARN }, &format!("{run} {problem}"));
     }
 }
 
-/// Converts an error, a panic or a hand-over of the work to text, and makes that the description that is recorded. A panic
-/// also cancels the hold's `cancellation_token`, so that the tasks that the work has spawned stop.
-pub(crate) fn conclude(
-    held: &Held,
-    call: &RunningCall,
-    result: std::thread::Result<Result<(), impl Display>>,
-) -> Result<(), String> {
-    let is_handed_over =
-        result.as_ref().is_ok_and(|returned| call.has_stopped_for_closing(returned.is_err()));
-    if let Some(work) = &held.work {
-        work.is_handed_over.store(is_handed_over, Relaxed);
+impl ScheduledRun {
+    async fn execute<E: Display, W>(self, work: impl FnOnce(Held, SlotAttempt) -> W)
+    where
+        W: Future<Output = Result<(), E>>,
+    {
+        let this = &self;
+        let work = || async move {
+            let work = async { work(this.run.held(), this.run.attempt.clone()).await };
+            this.end_of(AssertUnwindSafe(work).catch_unwind().await)
+        };
+        // Dropping the future is an ordinary way to end a loop, so `ReleaseLater` frees the lock without the warning that
+        // `once` logs.
+        let end = self.run.guard.run_work(&self.call, IfAbandoned::ReleaseLater, work).await;
+        Box::pin(self.finish(end.unwrap_or_else(RunEnd::Lost))).await;
     }
-    let text = match result {
-        Ok(Ok(())) if is_handed_over => "the work has stopped for a shutdown".to_owned(),
-        Ok(Ok(())) => return Ok(()),
-        // The alternate form of an `anyhow::Error` includes its causes.
-        Ok(Err(error)) => format!("{error:#}"),
-        Err(payload) => {
-            // The panic was caught here, so the guard does not see it and would not cancel the token. A count above one
-            // means that the hold was re-entered. Other work then still uses the token, so it is cancelled only when the
-            // hold ends.
-            if held.hold_count() == 1 {
-                held.cancellation_token().cancel();
-            } else {
-                held.record.abandon_work(IfAbandoned::Release);
+
+    /// Returns the end of a run whose work has returned or panicked. A panic is a failure, so that it does not end the loop.
+    pub(crate) fn end_of(&self, result: std::thread::Result<Result<(), impl Display>>) -> RunEnd {
+        match result {
+            Ok(Ok(())) if self.call.has_stopped_for_closing(false) => {
+                RunEnd::HandedOver("the work has stopped for a shutdown".to_owned())
             }
-            format!("the work panicked: {}", panic::message(&*payload))
+            Ok(Ok(())) => self.call.stop_error().map_or(RunEnd::Succeeded, RunEnd::Stopped),
+            // The alternate form of an `anyhow::Error` includes its causes.
+            Ok(Err(error)) if self.call.has_stopped_for_closing(true) => {
+                RunEnd::HandedOver(format!("{error:#}"))
+            }
+            Ok(Err(error)) => RunEnd::Failed(format!("{error:#}")),
+            Err(payload) => {
+                cancel_helpers(&self.run.guard);
+                RunEnd::Failed(format!("the work panicked: {}", panic::message(&*payload)))
+            }
         }
+    }
+
+    /// Records and logs the end of the run, and releases the lock.
+    pub(crate) async fn finish(self, end: RunEnd) {
+        let SlotRun { guard, slot, attempt, .. } = &self.run;
+        // No caller receives a failure, so it is an error unless a retry follows.
+        let is_expected = guard.record.stop().is_requested_directly() || self.is_retried(&end);
+        let level = if is_expected { Level::WARN } else { Level::ERROR };
+        let (lock, attempt) = (slot.0.lock.clone(), attempt.clone());
+        log(&lock, &attempt, &self.run.finish(end).await, level);
+    }
+
+    /// Returns `true` if another attempt follows this one, which has just failed.
+    fn is_retried(&self, end: &RunEnd) -> bool {
+        let duration = self.run.guard.driver.context.now().since(self.started);
+        let attempt = self.run.attempt_to_record(end);
+        let (Retry::After(delay), Some(next)) = (attempt.retry, &self.run.slot.slot().next_run) else {
+            return false;
+        };
+        // An unfinished run of a previous schedule is no occurrence of this loop, which retries only its own.
+        let is_own_occurrence = attempt.scheduled_at() == Some(next.start.into());
+        is_own_occurrence && attempt.time() + duration + delay < next.due
+    }
+}
+
+/// Logs a run that did not end well. A failure has the given `level`.
+fn log(lock: &Lock, attempt: &SlotAttempt, finished: &Finished, level: Level) {
+    warn_if_unreleased(&finished.release);
+    let run =
+        format!("attempt {} of {} for {}", attempt.number(), lock.name().escape_debug(), attempt.slot());
+    let problem = match (&finished.end, &finished.record) {
+        (RunEnd::Succeeded, Ok(_)) => return,
+        (RunEnd::Succeeded, Err(error)) => format!("succeeded, but is not recorded: {error}"),
+        (RunEnd::HandedOver(cause), Ok(_)) => {
+            return info!(target: SCHEDULE_LOG, lock = lock.name(), "{run} is handed over: {cause:?}");
+        }
+        (RunEnd::HandedOver(cause) | RunEnd::Failed(cause), _) => format!("failed: {cause:?}"),
+        (RunEnd::Stopped(request), _) => format!("failed: {}", request.clone().with_lock(lock.name())),
+        (RunEnd::Lost(reason), _) => format!("was stopped: {}", Error::lost(*reason).with_lock(lock.name())),
     };
-    held.describe_failure(&text);
-    Err(text)
+    lock.alert(level, &format!("{run} {problem}"));
+}
+
+/// Stops the tasks that panicked work has spawned. The loop has caught the panic, so the guard does not see it.
+fn cancel_helpers(held: &Held) {
+    // Other work still uses the token of a re-entered hold, so that is cancelled only when the hold ends.
+    if held.hold_count() == 1 {
+        held.cancellation_token().cancel();
+    } else {
+        held.record.abandon_work(IfAbandoned::Release);
+    }
 }

@@ -1,7 +1,7 @@
 //! A loop that runs a job at each occurrence of a schedule.
 //!
-//! The `Planner` decides when an attempt is due. This file waits for the lock and retries after errors, and
-//! `scheduled_run` runs the work.
+//! `due` reads the job, `plan` decides the next step, and `standby` waits for the lock. This file starts the attempt and
+//! retries after errors, and `scheduled_run` runs the work.
 //!
 //! A *run* is one attempt. A slot is *open* until a success is recorded in it. A *foreign* value is one that this
 //! library did not write.
@@ -14,15 +14,19 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use super::attempt::Start;
-use super::due::{Planner, Step};
-use super::once::SlotRun;
+use super::due::Planner;
 use super::open_slot::OpenSlot;
+use super::plan::Step;
 use super::read::SCHEDULE_LOG;
-use crate::base::Kind;
-use crate::engine::{Patience, ensure_runtime};
+use super::run_limit::{Place, RunLimit};
+use super::slot_run::SlotRun;
+use super::standby::{Standby, Waited};
+use crate::engine::ensure_runtime;
 use crate::guard::Guard;
 use crate::job_records::Slot;
-use crate::primitives::{Lock, RwLock};
+use crate::primitives::Lock;
+#[cfg(doc)]
+use crate::primitives::RwLock;
 use crate::types::{Error, ErrorKind};
 
 /// The delay after the first failed request. It doubles with each further failure, up to `MAX_RETRY_DELAY`.
@@ -62,6 +66,7 @@ impl Lock {
         let planner = Planner::new(self.without_min_hold().for_standby(), slot, schedule);
         Ok(Scheduler {
             planner,
+            limit: RunLimit::unlimited(),
             until: CancellationToken::new(),
             last_run: None,
             run_to_end: None,
@@ -77,10 +82,13 @@ impl Lock {
 /// clock, which it reads once a minute while it is idle, and it outlasts outages.
 ///
 /// - After downtime or a long run, only the latest occurrence runs, if it is not [too late](Self::max_lateness). The
-///   others are logged, and the next run gets them from [`SlotAttempt::missed`](crate::SlotAttempt::missed).
-/// - A job that has no record on the server, or had another schedule, first runs at the next occurrence.
-/// - If the slot has several [attempts](Slot::attempts), any instance repeats a failed or crashed run until the next
-///   occurrence, unless the run was [asked to stop](Lock::request_stop). [`Lock::retry_job`] allows one more attempt.
+///   others are logged. A job can process their data too, from [`SlotAttempt::last_successful_occurrence`].
+/// - A job that has no record on the server first runs at the next occurrence.
+/// - If the schedule has changed, an occurrence that fell due before this loop began counts only if both schedules have it.
+///   One that only the previous schedule has is reported as missed.
+/// - If the slot has several [attempts](Slot::attempts), any instance repeats a failed run after a
+///   [delay](Slot::retry_after), until the next occurrence. A run that was [asked to stop](Lock::request_stop) is not repeated.
+///   [`Lock::retry_job`] allows one more attempt.
 /// - If the server loses the success of the latest occurrence, a running loop restores it within a minute.
 /// - A run that stops for a shutdown is [handed over](Self::run) to another instance.
 /// - [`Lock::min_hold`] has no effect, and [`Lock::pause_job`] suspends the job.
@@ -98,6 +106,23 @@ impl Lock {
 /// while no reader is there takes an exclusive lock, and readers then fail with [`ErrorKind::WrongKind`]. Give the job a name
 /// of its own, and let its work call [`RwLock::run_writing`]. A new name starts a new record, so stop the schedulers with the
 /// old name first.
+///
+/// [`SlotAttempt::last_successful_occurrence`]: crate::SlotAttempt::last_successful_occurrence
+///
+/// # Unfinished runs
+///
+/// A scheduler's run is *unfinished* if it was handed over, or if it has crashed without a result and has an attempt left. A loop
+/// starts such a run before any later occurrence, even if its own schedule has changed. It does not do so for a run of
+/// [`Lock::once`].
+///
+/// The run is [lost](crate::JobStatus::lost_runs) instead in these cases:
+///
+/// - The following occurrence has been due for longer than [`max_lateness`](Self::max_lateness).
+/// - Any client has started a later occurrence, so old work never follows newer work. A later occurrence does not wait for
+///   the delay after a crash.
+/// - The job was paused at or after the following occurrence.
+///
+/// # Examples
 ///
 /// ```
 /// # async fn write_report(_: &str, _: leasehold::Token) -> std::io::Result<()> { Ok(()) }
@@ -145,6 +170,7 @@ impl Lock {
 pub struct Scheduler {
     /// Has the lock and the schedule, and decides whether to sleep or to wait for the lock.
     pub(super) planner: Planner,
+    limit: RunLimit,
     /// Ends the loop between two runs.
     until: CancellationToken,
     /// The slot of the latest run, kept so that `flush` can record a failure if the result did not reach the server.
@@ -159,7 +185,7 @@ pub struct Scheduler {
 
 impl Scheduler {
     /// Sets how late an occurrence may start, after downtime or while an earlier run holds the lock. The default is one
-    /// hour. It applies to the first attempt only.
+    /// hour. It applies to the first attempt only, and also limits how long an [unfinished run](Self#unfinished-runs) is kept.
     ///
     /// # Errors
     ///
@@ -171,8 +197,17 @@ impl Scheduler {
                 .lock
                 .invalid(format!("the lateness limit must be at least 1s, but is {limit:?}")));
         }
-        self.planner.max_lateness = limit;
+        self.planner.policy.max_lateness = limit;
         Ok(self)
+    }
+
+    /// Makes this loop's runs count towards `limit`. See [`RunLimit`] for an example.
+    ///
+    /// The loop waits for its place before it takes the lock, so another instance can do the run meanwhile, and the wait does
+    /// not count towards [`Lock::max_hold`]. It does count towards [`max_lateness`](Self::max_lateness). A loop has no place
+    /// while it waits for another holder.
+    pub fn run_limit(self, limit: &RunLimit) -> Self {
+        Self { limit: limit.clone(), ..self }
     }
 
     /// Retries every error of the server from the start, including wrong credentials. By default, a loop does that only
@@ -227,10 +262,10 @@ impl Scheduler {
             // The start is outside the `select!`. If that cancelled it, the server could count an attempt whose work never
             // runs.
             let started = match acquired {
-                Ok(Some((slot, guard))) => {
+                Ok(Some((slot, guard, place))) => {
                     self.end_previous_run();
                     let prepared = before_start(&guard);
-                    start(slot, guard).await.map(|run| run.zip(Some(prepared)))
+                    start(slot, guard, place).await.map(|run| run.zip(Some(prepared)))
                 }
                 Ok(None) => Ok(None),
                 Err(error) => Err(error),
@@ -279,6 +314,8 @@ impl Scheduler {
     /// Lengthens the delay, or returns `error` if it ends the loop.
     fn back_off(&mut self, error: Error) -> Result<(), Error> {
         self.planner.lock.ensure_not_closing()?;
+        // Otherwise all instances would queue when the server returns, and each would get a grant.
+        self.planner.stop_trying();
         // A forked child's client never works again. Any other permanent error ends the loop only until `retries_all` is
         // set, so that a wrong configuration is reported at the start.
         if error.kind() == ErrorKind::Closed || !(self.retries_all || may_pass(&error)) {
@@ -310,10 +347,8 @@ impl Scheduler {
         }
     }
 
-    /// Reads the job's state. Then it either waits for the lock, if an attempt is due, or sleeps until the next poll.
-    ///
-    /// Returns `None` after a sleep, or if the lock stayed busy. The caller then calls this again.
-    async fn acquire_if_due(&mut self) -> Result<Option<(OpenSlot, Guard)>, Error> {
+    /// Takes one step of the loop. Returns the lock if an attempt should start now, and otherwise the caller repeats this.
+    async fn acquire_if_due(&mut self) -> Result<Option<(OpenSlot, Guard, Place)>, Error> {
         if !self.delay.is_zero() {
             sleep(self.delay).await;
         }
@@ -323,66 +358,40 @@ impl Scheduler {
         let step = self.planner.next_step().await?;
         // The configuration has worked once, so later errors, such as a refused login, no longer end the loop.
         self.retries_all = true;
-        match step {
-            Step::Sleep(duration) => {
-                self.note_recovery();
-                if !duration.is_zero() {
-                    ensure_runtime()?;
-                    sleep(duration).await;
+        // Any other step sends requests, which may still fail.
+        if matches!(step, Step::Sleep(_)) {
+            self.note_recovery();
+        }
+        match (Standby { lock: &self.planner.lock, limit: &self.limit }).take(step).await? {
+            Waited::WithoutLock => {}
+            Waited::WithoutPlace => self.planner.stop_trying(),
+            Waited::Acquired(mut guard, place) => {
+                // The turn comes first, so that the loop sees the result of a concurrent call in the same scope. The caller
+                // of `next` may still have the guard of the previous run, so it takes its own turns.
+                if self.planner.lock.spec.is_for_work {
+                    guard.take_turn().await?;
                 }
-                Ok(None)
-            }
-            Step::Acquire(slot, limit) => Ok(Some(slot).zip(self.acquire_within(limit).await?)),
-            Step::AwaitRelease(limit) => {
-                match self.acquire_within(limit).await {
-                    Ok(Some(guard)) => guard.release_or_warn().await,
-                    Ok(None) => {}
-                    // The queue is full of instances that can take the run.
-                    Err(error) if error.busy().is_some() => sleep(limit).await,
-                    Err(error) => return Err(error),
+                if let Some(slot) = self.planner.slot_to_start(&guard).await? {
+                    return Ok(Some((slot, guard, place)));
                 }
-                self.note_recovery();
-                Ok(None)
+                guard.release_or_warn().await;
             }
         }
-    }
-
-    /// Waits for the lock. Returns `None` if it is still busy after `limit`.
-    async fn acquire_within(&self, limit: Duration) -> Result<Option<Guard>, Error> {
-        // `limit` can be zero or nearly so. Without a minimum, the loop would try a busy lock again and again without
-        // waiting.
-        match self.acquire(limit.max(FIRST_RETRY_DELAY)).await {
-            // A full queue is reported at once, and is treated as an error so that the loop backs off.
-            Err(error) if error.busy().is_some_and(|busy| !busy.is_queue_full()) => Ok(None),
-            result => result.map(Some),
-        }
-    }
-
-    /// Waits for the lock or, if readers use the name, for the write side. Overlapping readers would never leave the
-    /// name free for an exclusive lock.
-    async fn acquire(&self, limit: Duration) -> Result<Guard, Error> {
-        // `max_wait` would also shorten the delay of the release after dropped work.
-        let lock = Lock { patience: Patience::Limited(limit), ..self.planner.lock.clone() };
-        match lock.acquire().await {
-            // The server has refused the exclusive lock because a read-write lock uses the name.
-            Err(error) if error.other_kind() == Some(Kind::RwLock) => {
-                // This builds a read-write handle with the same name and options.
-                let keys = lock.spec.keys.clone().of_kind(Kind::RwLock);
-                RwLock::new(&lock.with(|spec| spec.keys = keys)).write().await
-            }
-            result => result,
-        }
+        self.note_recovery();
+        Ok(None)
     }
 }
 
 /// Starts an attempt. If none may start, it releases the lock, and the next check of the slot finds the reason.
-async fn start(slot: OpenSlot, guard: Guard) -> Result<Option<SlotRun>, Error> {
+async fn start(slot: OpenSlot, guard: Guard, place: Place) -> Result<Option<SlotRun>, Error> {
     let refused = match slot.start(&guard).await {
-        Ok(Start::Attempt(attempt)) => return Ok(Some(SlotRun::new(guard, slot, attempt))),
-        // While this instance waited for the lock, another one may have used the last attempt, or the job may have been
-        // paused. Neither is an error of the loop.
+        Ok(Start::Attempt(attempt)) => {
+            return Ok(Some(SlotRun { _place: Some(place), ..SlotRun::new(guard, slot, attempt) }));
+        }
+        // A pause or a late record of a failure needs no lock, so it can follow the loop's last read. Neither is an error
+        // of the loop.
         Err(error) if !matches!(error.kind(), ErrorKind::Exhausted | ErrorKind::Paused) => Err(error),
-        // This also covers a slot that has succeeded meanwhile, or whose delay after a failure has not passed.
+        // This also covers a success that was restored, and a delay that a late record has restarted.
         _ => Ok(None),
     };
     guard.release_or_warn().await;

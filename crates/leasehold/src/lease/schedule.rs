@@ -114,6 +114,13 @@ impl Schedule {
         self.growth = Growth::Allowed { at: start + self.lease / 3, lease };
     }
 
+    /// Lets the lease grow from `now`. Returns `false` if it never grows, or has grown already.
+    pub(crate) fn allow_growth_at_once(&mut self, now: Moment) -> bool {
+        let Growth::Allowed { at, .. } = &mut self.growth else { return false };
+        *at = now;
+        true
+    }
+
     /// Returns the time from which the lease may grow, if a request at `now` is too early for that.
     pub(crate) fn growth_after(&self, now: Moment) -> Option<Moment> {
         let Growth::Allowed { at, .. } = self.growth else { return None };

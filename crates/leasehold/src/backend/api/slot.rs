@@ -47,10 +47,7 @@ pub(crate) enum SlotOp<'a> {
         slot: &'a FixedSlot,
         /// The slot's next run replaces that of another schedule.
         replaces: bool,
-        /// Restored if the server has lost it.
-        pause: Option<&'a Pause>,
-        /// The success of `slot`, which is restored if the server has lost it.
-        success: Option<&'a Success>,
+        of_loop: LoopState<'a>,
     },
     /// Pauses a job that has a record, and keeps the record for `keep`. The reply has the records as they were.
     /// If the job `is_overdue`, that counts as a lost run, because the pause hides it.
@@ -74,6 +71,20 @@ impl<'a> SlotOp<'a> {
             Self::Pause { .. } | Self::Resume | Self::Forget => None,
         }
     }
+}
+
+/// What a loop adds to its registration. Any other caller passes the default.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct LoopState<'a> {
+    /// Restored if the record has none. Resuming leaves the ended pause in the record, so this cannot undo it.
+    pub(crate) pause: Option<&'a Pause>,
+    /// The success of the registered slot, which is restored if the server has lost it.
+    pub(crate) success: Option<&'a Success>,
+    /// The occurrences that the recorded schedule has missed. They are stored if the registration replaces it.
+    pub(crate) missed: Option<Missed>,
+    /// This is the loop's first registration.
+    #[cfg_attr(not(feature = "memory"), expect(dead_code, reason = "only the store reads it"))]
+    pub(crate) is_new: bool,
 }
 
 /// The holder that runs the work.

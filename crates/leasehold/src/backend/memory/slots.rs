@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::entry::Entry;
 use super::jobs::Jobs;
 use super::state::Shared;
-use crate::backend::api::{ServerTime, SlotOp, SlotRecords, SlotReply, SlotRequest, Worker};
+use crate::backend::api::{LoopState, ServerTime, SlotOp, SlotRecords, SlotReply, SlotRequest, Worker};
 use crate::base::{Kind, Moment};
 use crate::job_records::attempt::{Attempts, Retry};
 use crate::job_records::fixed_slot::{FixedSlot, KEEP_JOB, SlotId};
@@ -43,11 +43,11 @@ pub(super) fn apply(entry: &mut Entry, shared: &mut Shared, request: &SlotReques
             }
         }
         SlotOp::Fail { slot, failure } => job.fail(slot, failure),
-        SlotOp::Register { slot, replaces, pause, success } => {
-            if let Some(success) = success {
+        SlotOp::Register { slot, replaces, of_loop } => {
+            if let Some(success) = of_loop.success {
                 job.restore_success(entry, slot, success);
             }
-            job.register(entry, slot, replaces, pause);
+            job.register(entry, slot, replaces, of_loop);
         }
         SlotOp::Pause { duration, reason, keep, is_overdue } => {
             let records = job.read(entry, None);
@@ -180,7 +180,7 @@ impl Job<'_> {
             number,
             id,
             holder,
-            missed: None,
+            last_success: None,
             retry,
             by_loop,
             is_nested: false,
@@ -227,7 +227,7 @@ impl Job<'_> {
         let now = self.now;
         let mut failure = failure.clone();
         failure.attempt.holder.observed_at = now;
-        failure.attempt.missed = None;
+        failure.attempt.last_success = None;
         let is_nested = std::mem::take(&mut failure.attempt.is_nested);
         let running = self.running(&slot.id).filter(|run| run.is_same(&failure.attempt));
         let ends_run_of_loop = running.is_some_and(|run| run.by_loop);
@@ -345,12 +345,17 @@ impl Job<'_> {
         }
     }
 
-    fn register(&mut self, entry: &Entry, slot: &FixedSlot, replaces: bool, pause: Option<&Pause>) {
+    fn register(&mut self, entry: &Entry, slot: &FixedSlot, replaces: bool, of_loop: LoopState<'_>) {
+        let LoopState { pause, missed, is_new: is_new_loop, .. } = of_loop;
         let now = self.now;
         let has_started = self.success(&slot.id).is_some() || self.attempts(&slot.id).is_some();
         let job = self.status_mut(slot);
         let is_loop_running = job.running().is_some_and(|run| run.by_loop && holds_lock(entry, run));
-        schedule::register(job, &Registration { slot, replaces, has_started, is_loop_running }, now);
+        schedule::register(
+            job,
+            &Registration { slot, replaces, has_started, is_loop_running, missed, is_new_loop },
+            now,
+        );
         job.pause = job.pause.take().or(pause.cloned());
     }
 

@@ -88,8 +88,8 @@ pub(crate) async fn slot_request_while_held(
     let timeout = context.settings.command_timeout;
     let started = context.now();
     let keys = &record.keys;
-    // A success keeps waiting for a server that is down, because the job could otherwise repeat.
-    let outlasts_server = matches!(op, SlotOp::Succeed { .. });
+    // A result keeps waiting for a server that is down, because the run could otherwise repeat or be lost.
+    let outlasts_server = matches!(op, SlotOp::Succeed { .. } | SlotOp::Fail { .. });
     let mut attempt = 0_u32;
     let mut may_have_run = false;
     let error = loop {
@@ -121,12 +121,26 @@ pub(crate) async fn slot_request_while_held(
                 }
             }
         }
-        // If this ends early, the next attempt of a success spends its timeout waiting for a connection.
+        // If this ends early, the next attempt of a result spends its timeout waiting for a connection.
         dead_server::back_off(context, keys, attempt).await;
         attempt = attempt.saturating_add(1);
     };
     let error = context.annotate(error.with_may_have_run(may_have_run), &record.keys, phase(op), started);
     Err(if matches!(op, SlotOp::Start { .. }) { error.before_work() } else { error })
+}
+
+/// Lets a default lease grow from now on, and renews it at once if a failover would outlast it.
+pub(crate) fn grow_lease(context: &Context, record: &Record) {
+    let now = context.now();
+    let must_grow = context.backend.needs_grown_lease(&record.keys);
+    context.table().update_hold(record.owner.count, |hold| {
+        if hold.schedule.allow_growth_at_once(now) && must_grow {
+            hold.schedule.invalidate(now);
+        }
+    });
+    if must_grow {
+        context.wake_renewal.notify_one();
+    }
 }
 
 /// Returns the phase that the errors of `op` report. `Start` counts as an inspection, because it checks whether the

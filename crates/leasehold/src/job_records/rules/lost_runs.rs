@@ -5,8 +5,8 @@
 //! 1. Its last attempt has failed, or was asked to stop.
 //! 2. It is an occurrence or a period that has failed, and a later one starts. Named slots have no order, so they can still
 //!    be retried after another slot.
-//! 3. It is an occurrence or a period without an attempt, and a later one starts. Slots that a pause has skipped do not
-//!    count.
+//! 3. It is an occurrence or a period without an attempt, and a later one starts, or a loop replaces its schedule
+//!    with one that lacks it. Slots that a pause has skipped do not count.
 //! 4. The job is overdue when it is paused, which would otherwise hide that.
 //! 5. The server's clock was set back by more than an interval; see `NextRun::is_void`.
 //!

@@ -4,7 +4,8 @@
 //! record changes as follows:
 //!
 //! - A loop or `register_job` replaces it when it registers. A loop does not do so while another loop is running the job,
-//!   because that loop sends nothing during its run, and could not put its own schedule back.
+//!   because that loop sends nothing during its run, and could not put its own schedule back. The loop
+//!   passes the occurrences that the replaced schedule has missed. They count as lost, unless the job has moved past the first.
 //! - The start of an attempt replaces it, unless the attempt is forced. A caller that is no loop also leaves it alone while
 //!   a loop uses it, because that caller is probably a person.
 //!
@@ -39,6 +40,10 @@ pub(crate) struct Registration<'a> {
     pub(crate) has_started: bool,
     /// An attempt of a loop holds the lock.
     pub(crate) is_loop_running: bool,
+    /// The occurrences of the recorded schedule that are lost if the caller replaces it.
+    pub(crate) missed: Option<Missed>,
+    /// The caller is a loop that has just begun.
+    pub(crate) is_new_loop: bool,
 }
 
 /// Applies a registration: stores the caller's next run if the module's rules allow it, and records the use of its
@@ -56,7 +61,18 @@ pub(crate) fn register(job: &mut JobStatus, request: &Registration<'_>, now: Ser
         _ => request.replaces,
     };
     if is_stored && !next.is_premature(now) {
-        job.next_run = Some(next.clone());
+        let replaced =
+            job.next_run.replace(next.clone()).filter(|known| known.fingerprint != next.fingerprint);
+        if let Some((missed, known)) = request.missed.zip(replaced)
+            && missed.first >= known.due
+        {
+            job.lost += u64::from(job.missed.insert(missed).count);
+        }
+    }
+    if request.is_new_loop {
+        // A loop of the in-memory store counts as alive for a day, because it rarely polls. If a schedule returns within that
+        // time, its use must not span that of the schedule in between. On a server, the earlier use has expired.
+        job.uses.retain(|known| known.fingerprint != next.fingerprint || now < known.last + LOOP_LINGER);
     }
     note_use(job, next, loop_time, now);
 }

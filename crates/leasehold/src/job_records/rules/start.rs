@@ -8,7 +8,7 @@
 //! 3. The slot has had as many attempts as the caller allows.
 //! 4. The caller has waited for so long that the record of a success could have expired unseen.
 //! 5. The caller's delay has not passed since the previous attempt failed. After a crash, the delay counts from the start
-//!    of that attempt.
+//!    of that attempt. A default delay is at most the one in that attempt's record, which is zero after a shutdown.
 //!
 //! Cases 2, 3 and 5 do not apply if the previous attempt was handed over, or a retry was granted after it. Nor do they
 //! apply after a failure to start, which has the number 0.
@@ -62,7 +62,12 @@ impl<'a> StartRequest<'a> {
         if self.now >= self.deadline {
             return Some(Refusal::DeadlinePassed);
         }
-        let delay_left = rules.retry_after.saturating_sub(self.now.since(previous?.time()));
+        let previous = previous?;
+        let delay = match previous.retry {
+            Retry::After(recorded) if rules.has_default_delay => rules.retry_after.min(recorded),
+            _ => rules.retry_after,
+        };
+        let delay_left = delay.saturating_sub(self.now.since(previous.time()));
         (!delay_left.is_zero()).then_some(Refusal::TooSoon(delay_left))
     }
 }

@@ -10,6 +10,7 @@ mod planned;
 mod protection;
 mod rush;
 mod slots;
+mod standbys;
 mod steps;
 mod stops;
 mod surge;

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 
-use super::plan::Plan;
+use super::plan::{Plan, Severity};
+use crate::simulation::world::Trace;
 use crate::{Held, Once, Ran};
 
 #[derive(Default)]
@@ -13,6 +14,8 @@ struct SlotRuns {
     attempts: BTreeSet<u32>,
     /// The owner and the token of each run whose work succeeded.
     successes: BTreeSet<(String, u64)>,
+    /// The latest attempt has returned because its client is closing.
+    has_stopped: bool,
     /// A caller has received a success that no allowed fault can undo.
     is_closed: bool,
 }
@@ -36,14 +39,29 @@ impl SlotLog {
         let attempt = held.slot_attempt().unwrap();
         let slot = attempt.slot();
         let number = attempt.number();
-        let is_allowed = self.with_slot(&slot, |runs| runs.attempts.insert(number) && !runs.is_closed);
+        let is_allowed = self.with_slot(&slot, |runs| {
+            runs.has_stopped = false;
+            runs.attempts.insert(number) && !runs.is_closed
+        });
         assert!(is_allowed || !self.plan.keeps_data(), "attempt {number} ran again in {slot}");
+    }
+
+    /// Checks that a scheduler has passed over no run whose hand-over is recorded. `standbys` requires that with faults too.
+    pub(super) fn check_none_is_unfinished(&self) {
+        for (slot, runs) in &*self.slots.lock() {
+            let is_unfinished =
+                runs.has_stopped && Trace::current().count(&format!("{slot} is handed over")) > 0;
+            assert!(!is_unfinished || self.plan.severity != Severity::None, "no standby has taken {slot}");
+        }
     }
 
     /// Allows one more start of an attempt whose work returns because it has seen that its client is closing.
     pub(super) fn note_hand_over(&self, held: &Held) {
         let attempt = held.slot_attempt().unwrap();
-        self.with_slot(&attempt.slot(), |runs| runs.attempts.remove(&attempt.number()));
+        self.with_slot(&attempt.slot(), |runs| {
+            runs.has_stopped = true;
+            runs.attempts.remove(&attempt.number());
+        });
     }
 
     pub(super) fn note_success(&self, held: &Held) {

@@ -149,6 +149,7 @@ impl Worker {
         let shared = &self.shared;
         let work = |held: Held, _| async move {
             shared.slots.note_attempt(&held);
+            shared.slots.check_none_is_unfinished();
             *shared.last_scheduled_run.lock() = shared.world.now();
             let operation = this.begin_within_loop(&held);
             let steps = this.steps(Origin::Scheduler);

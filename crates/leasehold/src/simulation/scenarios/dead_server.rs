@@ -197,20 +197,8 @@ fn a_fenced_write_in_work_waits_two_seconds_for_a_dead_server() {
 }
 
 #[test]
-fn a_scheduled_run_that_stops_waits_at_most_two_seconds_for_a_dead_server() {
-    close_during_outages(Activity::ScheduledRun, |_| LIMIT / 2..=LIMIT / 2 + ms(100));
-    for outage in Outage::ALL {
-        Scene::run(Layout::Standalone, async |scene| {
-            let peer = Activity::ScheduledRun.start(&scene).await;
-            let fail_before_the_request = async {
-                sleep((LIMIT / 2).saturating_sub(ms(10))).await;
-                outage.begin(&scene, [0]).await;
-            };
-            let case = format!("{outage:?} at half of the limit");
-            let closing = assert_closes_in(&scene, &peer, ms(11_500)..=ms(12_300), &case);
-            tokio::join!(biased; closing, fail_before_the_request);
-        });
-    }
+fn the_record_of_a_hand_over_waits_for_a_dead_server_until_four_fifths_of_the_limit() {
+    close_during_outages(Activity::ScheduledRun, |_| SECOND * 16..=SECOND * 17);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use fred::types::Value;
 use super::args::Args;
 use super::fields::{Fields, client_holder, metadata_item, unknown, words};
 use crate::backend::api::{
-    BackendError, Result, ServerTime, SlotOp, SlotRecords, SlotReply, SlotRequest, Worker,
+    BackendError, LoopState, Result, ServerTime, SlotOp, SlotRecords, SlotReply, SlotRequest, Worker,
 };
 use crate::backend::redis::scripts::{SCRIPTS, Script};
 use crate::base::Keys;
@@ -44,6 +44,7 @@ pub(crate) fn args(request: &SlotRequest<'_>) -> Args {
                 .named("id", id)
                 .named("max_attempts", u64::from(slot.rules.attempts))
                 .named("delay", slot.rules.retry_after)
+                .flag("default_delay", slot.rules.has_default_delay)
                 .named("deadline", deadline.0)
                 .optional("missed", missed.map(format_missed).as_deref())
                 .optional("occurrence", slot.occurrence().map(|time| time.0));
@@ -68,9 +69,10 @@ pub(crate) fn args(request: &SlotRequest<'_>) -> Args {
             .named("owner", &*attempt.holder.owner)
             .named("id", attempt.id)
             .named("number", u64::from(attempt.number)),
-        SlotOp::Register { slot, replaces, pause, success } => {
+        SlotOp::Register { slot, replaces, of_loop: LoopState { pause, success, missed, .. } } => {
             let args = with_schedule(args, slot)
                 .flag("replaces", replaces)
+                .optional("missed", missed.map(format_missed).as_deref())
                 .optional("pause", pause.map(format_pause).as_deref());
             let args = match success {
                 Some(success) => with_slot_lifetime(args, slot.success_lifetime())
@@ -308,7 +310,7 @@ fn parse_attempt(text: &str) -> Option<SlotAttempt> {
         number: count.checked_add(is_handed_over.into())?.try_into().ok()?,
         id: id.parse().ok()?,
         holder: Box::new(client_holder(owner, metadata, who, parse_time(time)?)),
-        missed: None,
+        last_success: None,
         retry: match (metadata_item(metadata, 'e'), metadata_item(metadata, 'r')) {
             _ if is_handed_over => Retry::HandedOver,
             _ if granted_after.is_some() => Retry::Granted,

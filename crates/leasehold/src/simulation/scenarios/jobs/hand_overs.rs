@@ -1,44 +1,7 @@
 //! A run that stops for a shutdown passes to another instance, and no other run repeats.
 
 use super::*;
-use crate::Client;
-use crate::simulation::ms;
-use crate::simulation::world::{RequestFault, Trace};
-
-/// The limit of closing. A run is asked to stop after half of it.
-const LIMIT: Duration = Duration::from_secs(20);
-
-const LONG: Work = |_| (MINUTE * 10, true);
-
-/// Returns a slot with one attempt, at 00:01.
-fn nightly() -> Slot {
-    cron("1 0 * * *", 1)
-}
-
-/// An instance whose loop may end.
-struct Instance {
-    process: Process,
-    client: Client,
-}
-
-impl Instance {
-    fn start(fleet: &Fleet, work: Work) -> Self {
-        Self::start_with(fleet, nightly(), work)
-    }
-
-    fn start_with(fleet: &Fleet, slot: Slot, work: Work) -> Self {
-        let peer = fleet.scene.lazy_peer("instance", fleet.scene.deployment.builder());
-        let running = fleet.run_loop(peer.client().lock("job").unwrap().scheduler(slot).unwrap(), work);
-        peer.process.spawn(async move { running.await.unwrap() });
-        Self { client: peer.client().clone(), process: peer.process }
-    }
-
-    /// Closes the client, and waits for a few round trips.
-    async fn close(&self) {
-        self.client.close_within(LIMIT).await;
-        sleep(ms(50)).await;
-    }
-}
+use crate::simulation::world::{Failover, RequestFault, Trace};
 
 #[test]
 fn a_standby_takes_a_run_that_is_handed_over_at_once() {
@@ -75,24 +38,26 @@ fn a_run_is_handed_over_twice_among_three_instances() {
 }
 
 #[test]
-fn a_handed_over_run_that_the_next_occurrence_replaces_is_reported_once() {
-    for has_standby in [true, false] {
-        Fleet::run(async |fleet| {
-            let start = |work| Instance::start_with(&fleet, cron("* * * * *", 1), work);
-            let old = start(LONG);
+fn a_hand_over_outlasts_a_stall_and_a_failover() {
+    for layout in [Layout::Standalone, Layout::Sentinel] {
+        Fleet::run_on(layout, async |mut fleet| {
+            fleet.scene.deployment.set_detection(SECOND * 5);
+            let old = Instance::start(&fleet, LONG);
             fleet.at(1).await;
-            if has_standby {
-                start(QUICK);
-                fleet.at(2).await;
-                old.close().await;
-            } else {
-                old.close().await;
-                fleet.at(2).await;
-                start(QUICK);
-            }
-            assert_eq!(fleet.at(4).await.lost_runs(), 1);
-            assert_eq!(fleet.attempts(), "00:01#1 00:02#1 00:03#1 00:04#1");
-            assert_eq!(Trace::current().count("was handed over, but is lost"), 1);
+            Instance::start(&fleet, QUICK);
+            let outage = async {
+                sleep((LIMIT / 2).saturating_sub(ms(200))).await;
+                if layout == Layout::Sentinel {
+                    return fleet.scene.deployment.fail_over(0, Failover::Crash).await;
+                }
+                fleet.scene.world.network().machines[0].is_frozen = true;
+                sleep(SECOND * 4).await;
+                fleet.scene.world.network().machines[0].is_frozen = false;
+            };
+            tokio::join!(biased; old.close(), outage);
+            sleep(SECOND * 2).await;
+            assert_eq!(fleet.attempts(), "00:01#1 00:01#1", "{layout:?}");
+            assert!(is_quiet(&fleet.at(2).await));
         });
     }
 }

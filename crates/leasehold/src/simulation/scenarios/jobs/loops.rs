@@ -3,7 +3,7 @@
 use super::*;
 use crate::ErrorKind;
 use crate::base::test_size;
-use crate::simulation::world::Trace;
+use crate::simulation::world::{Failover, Trace};
 
 #[test]
 fn a_panic_is_a_failed_attempt_with_its_message() {
@@ -92,7 +92,9 @@ fn two_loops_with_different_schedules_are_reported_while_both_are_alive() {
         fleet.instance(&cron("*/5 * * * *", 1), QUICK);
         let nightly = fleet.instance(&cron("0 2 * * *", 1), QUICK);
         assert!(is_quiet(&fleet.at(9).await));
+        assert_eq!(Trace::current().count("WARN"), 0);
         assert!(fleet.at(12).await.conflicting_schedule().is_some());
+        assert_eq!(Trace::current().count("the hosts disagree"), 2);
         nightly.kill();
         assert!(is_quiet(&fleet.at(14).await));
     });
@@ -243,5 +245,60 @@ fn one_running_loop_makes_a_granted_attempt_once_the_job_is_resumed() {
         let job = fleet.at(8).await;
         assert_eq!(fleet.attempts(), "00:01#1 00:01#2 00:01#3");
         assert_eq!(job.lost_runs(), 1);
+    });
+}
+
+#[test]
+fn a_failover_at_the_start_of_a_run_does_not_end_it() {
+    Fleet::run_on(Layout::Sentinel, async |mut fleet| {
+        fleet.scene.deployment.set_detection(SECOND * 30);
+        fleet.instance(&nightly(), |_| (MINUTE * 2, true));
+        sleep(MINUTE + ms(200)).await;
+        fleet.scene.deployment.fail_over(0, Failover::Crash).await;
+        assert!(is_quiet(&fleet.at(3).await));
+        assert_eq!(fleet.succeeded.lock().len(), 1);
+    });
+}
+
+#[test]
+fn the_lease_grows_at_the_start_unless_the_job_is_frequent_or_has_unlimited_named_attempts() {
+    Fleet::run_on(Layout::OneAddress, async |fleet| {
+        let named = |name| Slot::named(name, MINUTE * 60).unwrap();
+        let cases = [
+            (cron("*/3 * * * *", 1), 60),
+            (cron("* * * * *", 1).force(), 30),
+            (named("limited").attempts(3).unwrap(), 60),
+            (named("unlimited"), 30),
+        ];
+        for (slot, seconds) in cases {
+            let read = async |_| {
+                sleep(ms(100)).await;
+                fleet.operator.job_status().await
+            };
+            let job =
+                fleet.operator.once(&slot, read).await.unwrap().into_result().unwrap().flatten().unwrap();
+            assert_eq!(job.holder.unwrap().lease(), Some(SECOND * seconds), "{slot:?}");
+        }
+    });
+}
+
+#[test]
+fn a_slow_start_does_not_make_a_failure_an_error_if_its_retry_follows() {
+    Fleet::run(async |fleet| {
+        // The first attempt fails 5 s before it would be too late for a retry.
+        let slot = cron("* * * * *", 2).retry_after(SECOND * 10).unwrap();
+        let process = fleet.instance(&slot, |attempt| match attempt.number() {
+            1 => (SECOND * 35, false),
+            _ => (SECOND, true),
+        });
+        sleep(SECOND * 59).await;
+        // The process is suspended between its acquisition and the start of its attempt.
+        while fleet.scene.world.network().latest_expiry("job") == Some(Duration::ZERO) {
+            sleep(ms(1)).await;
+        }
+        process.pause_for(SECOND * 10).await;
+        assert_eq!(fleet.at(2).await.lost_runs(), 0);
+        assert_eq!(fleet.attempts(), "00:01#1 00:01#2 00:02#1");
+        assert_eq!(["WARN  attempt 1", "ERROR"].map(|text| Trace::current().count(text)), [1, 0]);
     });
 }

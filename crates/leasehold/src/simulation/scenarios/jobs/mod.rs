@@ -6,6 +6,8 @@ mod loops;
 mod lost_replies;
 mod periods;
 mod repeats;
+mod standbys;
+mod unfinished;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,8 +16,9 @@ use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use super::scene::Scene;
+use crate::simulation::ms;
 use crate::simulation::world::{Layout, Process};
-use crate::{Error, JobStatus, Lock, Schedule, Scheduler, Slot, SlotAttempt};
+use crate::{Client, Error, JobStatus, Lock, Schedule, Scheduler, Slot, SlotAttempt};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);
@@ -39,7 +42,11 @@ struct Fleet {
 
 impl Fleet {
     fn run(test: impl AsyncFn(Self)) {
-        Scene::run(Layout::Standalone, async |scene| {
+        Self::run_on(Layout::Standalone, test);
+    }
+
+    fn run_on(layout: Layout, test: impl AsyncFn(Self)) {
+        Scene::run(layout, async |scene| {
             let operator =
                 scene.peer("operator", scene.deployment.builder()).await.client().lock("job").unwrap();
             test(Self { scene, operator, started: Arc::default(), succeeded: Arc::default() }).await;
@@ -95,6 +102,41 @@ impl Fleet {
         world.network().close_connections(0);
         sleep(duration).await;
         world.network().machines[0].refuses_logins = false;
+    }
+}
+
+/// The limit of closing. A run is asked to stop after half of it.
+const LIMIT: Duration = Duration::from_secs(20);
+
+const LONG: Work = |_| (MINUTE * 10, true);
+
+/// Returns a slot with one attempt, at 00:01.
+fn nightly() -> Slot {
+    cron("1 0 * * *", 1)
+}
+
+/// An instance whose loop may end.
+struct Instance {
+    process: Process,
+    client: Client,
+}
+
+impl Instance {
+    fn start(fleet: &Fleet, work: Work) -> Self {
+        Self::start_with(fleet, nightly(), work)
+    }
+
+    fn start_with(fleet: &Fleet, slot: Slot, work: Work) -> Self {
+        let peer = fleet.scene.lazy_peer("instance", fleet.scene.deployment.builder());
+        let running = fleet.run_loop(peer.client().lock("job").unwrap().scheduler(slot).unwrap(), work);
+        peer.process.spawn(async move { running.await.unwrap() });
+        Self { client: peer.client().clone(), process: peer.process }
+    }
+
+    /// Closes the client, and waits for a few round trips.
+    async fn close(&self) {
+        self.client.close_within(LIMIT).await;
+        sleep(ms(50)).await;
     }
 }
 

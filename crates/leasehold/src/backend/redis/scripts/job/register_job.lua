@@ -4,6 +4,7 @@
 -- Named arguments
 --   next_run, loop_time, job_from, job_keep
 --   replaces  the caller's schedule replaces another one
+--   missed    the occurrences of that other schedule without an attempt, like the field of that name
 --   pause     the field of that name, to restore if the server has lost it
 --   success   the slot's success, to restore if the server has lost it
 --   slot_from, slot_keep, keep_last  with success, as in job/record_success.lua
@@ -12,7 +13,7 @@
 local name, last_key, job_key, slot_key, attempts_key = unpack(KEYS)
 
 --@include server_time read_records records_reply lifetime write_job parse_attempt worker_metadata
---@include read_named_args parse_next_run set_next_run note_use format_int keeps_failure
+--@include read_named_args parse_next_run set_next_run note_use format_int keeps_failure count_lost
 local request = read_named_args()
 local next_run = request.next_run
 local now = server_time()
@@ -64,6 +65,12 @@ if fingerprint and fingerprint == known_fingerprint then
   end
 elseif fingerprint and request.replaces and not (known_fingerprint and must_yield) then
   set_next_run(job, next_run, now)
+  local first, count = string.match(request.missed or '', '^(%d+) %d+ (%d+)$')
+  -- Otherwise a host with the other schedule has started some of them since the caller's read.
+  if first and known_due and tonumber(first) >= known_due then
+    job.missed = request.missed
+    count_lost(job, count)
+  end
 end
 note_use(job, next_run, request.loop_time, now)
 job.pause = job.pause or request.pause

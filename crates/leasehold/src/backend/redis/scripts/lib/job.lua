@@ -168,7 +168,7 @@ local function parse_attempt(attempt)
     time = tonumber(time), number = is_handed_over and count + 1 or count, count = count,
     owner = owner, id = id, slot = slot, is_handed_over = is_handed_over,
     is_last = string.find(metadata, ' e%d'), is_stopped = string.find(metadata, ' e2'),
-    is_granted = granted_after, by_loop = string.find(metadata, ' p1'),
+    is_granted = granted_after, by_loop = string.find(metadata, ' p1'), delay = string.match(metadata, ' r(%d+)'),
   } or nil
 end
 

@@ -18,7 +18,8 @@ local function may_start(request, records, now)
     return true
   end
   local has_attempts_left = previous.number < tonumber(request.max_attempts)
-  local has_waited = math.max(0, now - previous.time) >= request.delay * 1000
+  local delay = request.default_delay and previous.delay and math.min(request.delay, previous.delay) or request.delay
+  local has_waited = math.max(0, now - previous.time) >= delay * 1000
   return not previous.is_stopped and has_attempts_left and has_waited
 end
 

@@ -6,7 +6,7 @@ use proptest::test_runner::TestCaseError;
 
 use super::step::{Caller, SlotKind, Step};
 use super::stores::Stores;
-use crate::backend::api::{SlotOp, Worker};
+use crate::backend::api::{LoopState, SlotOp, Worker};
 use crate::base::ServerTime;
 use crate::job_records::fixed_slot::{FixedSlot, KEEP_JOB};
 use crate::job_records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, Success, zone_rules};
@@ -116,8 +116,10 @@ impl Runner {
                 let pause = self.pause.clone().filter(|_| slot.rules.loop_time.is_some());
                 if slot.next_run.is_some() {
                     let success = self.success.clone().filter(|success| success.slot == slot.id);
-                    let (pause, success) = (pause.as_ref(), success.as_ref());
-                    self.send(SlotOp::Register { slot: &slot, replaces, pause, success }).await?;
+                    let missed = self.missed_of_other_schedule(&slot);
+                    let of_loop =
+                        LoopState { pause: pause.as_ref(), success: success.as_ref(), missed, is_new: false };
+                    self.send(SlotOp::Register { slot: &slot, replaces, of_loop }).await?;
                 }
             }
             Step::Pause { seconds, reason } => {
@@ -169,6 +171,13 @@ impl Runner {
         job.skip_pause();
         let known = job.next_run.filter(|known| known.fingerprint == own.fingerprint)?;
         zone_rules::missed(&schedule(&own.schedule), own, &known)
+    }
+
+    /// Returns an occurrence that a loop reports when it replaces the schedule. The job has moved past it, unless it is late.
+    fn missed_of_other_schedule(&self, slot: &FixedSlot) -> Option<Missed> {
+        let known = self.job.as_ref()?.next_run.as_ref().filter(|_| slot.rules.loop_time.is_some())?;
+        let time = if known.due <= self.stores.now { known.due } else { known.start };
+        Some(Missed { first: time, last: time, count: 1 })
     }
 
     async fn start(&mut self, request: StartRequest) -> Result<(), TestCaseError> {

@@ -78,10 +78,12 @@ fn kinds() -> impl Strategy<Value = SlotKind> {
 }
 
 fn callers() -> impl Strategy<Value = Caller> {
-    let rules = (select(&[1, 2, 3, u32::MAX]), select(&[0, 0, 10]), weighted(0.2), weighted(0.3));
+    let rules =
+        (select(&[1, 2, 3, u32::MAX]), select(&[None, Some(0), Some(10)]), weighted(0.2), weighted(0.3));
     let rules = rules.prop_map(|(attempts, delay, force, is_loop)| Rules {
         attempts,
-        retry_after: Duration::from_secs(delay),
+        retry_after: Duration::from_secs(delay.unwrap_or(0)),
+        has_default_delay: delay.is_none(),
         force,
         loop_time: (is_loop && !force).then_some(Duration::from_secs(120)),
     });
