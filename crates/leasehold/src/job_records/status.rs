@@ -115,15 +115,15 @@ impl JobStatus {
         // The slot is in the future if the server's clock was set back.
         let is_due = run.slot.due_span(self.read_at).is_some();
         let is_taken = self.running().is_some_and(|running| running.slot == run.slot);
-        (is_due && !is_taken && !self.has_started_after(run)).then_some(run)
+        (is_due && !is_taken && self.latest_started() <= run.scheduled_at()).then_some(run)
     }
 
-    /// Returns `true` if the record shows an attempt for a later time than that of `run`. A slot in the future does not count.
+    /// Returns the time of the latest slot for which the record shows an attempt. A slot in the future does not count.
     #[cfg(feature = "schedule")]
-    pub(crate) fn has_started_after(&self, run: &SlotAttempt) -> bool {
+    pub(crate) fn latest_started(&self) -> Option<SystemTime> {
         let attempts = self.running().into_iter().chain(self.attempts.failed());
         let slots = attempts.map(|attempt| &attempt.slot).chain(self.last_success().map(|last| &last.slot));
-        slots.filter_map(|slot| slot.due_span(self.read_at)).any(|span| Some(span.start) > run.scheduled_at())
+        slots.filter_map(|slot| slot.due_span(self.read_at)).map(|span| span.start).max()
     }
 
     /// Returns `true` if a scheduler has stopped its run for a shutdown within the last minute, and no other instance has

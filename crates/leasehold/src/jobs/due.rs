@@ -172,14 +172,20 @@ impl Planner {
         if held.is_none() {
             engine::admit_slot_check(&self.lock.driver.context, &self.lock.spec).await?;
         }
-        let (Target::Unfinished(time) | Target::Occurrence(time)) = target;
-        let mut slot = self.fix(time)?;
-        let is_unfinished = matches!(target, Target::Unfinished(_));
-        if is_unfinished {
-            slot.id = SlotId::occurrence(time.into());
-        }
+        let mut slot = match target {
+            Target::Occurrence(time) => self.fix(time)?,
+            Target::Unfinished(time) => {
+                // The start stores `next_run` if the record has another schedule. That must not make the job due before this
+                // loop began.
+                let before_due =
+                    self.progress.map_or(time, |progress| time.max(progress.due() - MICROSECOND));
+                FixedSlot { id: SlotId::occurrence(time.into()), ..self.fix(before_due)? }
+            }
+        };
         let mut records = self.request(SlotOp::Read(Some(&slot)), held).await?;
-        if !is_unfinished && self.lock.share_occurrence(&self.policy.schedule, &mut slot, &records) {
+        if matches!(target, Target::Occurrence(_))
+            && self.lock.share_occurrence(&self.policy.schedule, &mut slot, &records)
+        {
             records = self.request(SlotOp::Read(Some(&slot)), held).await?;
         }
         Ok((target, slot, records))

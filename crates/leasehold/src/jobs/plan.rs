@@ -47,6 +47,9 @@ pub(super) struct Progress {
     /// When the loop began to try for the lock, unless it has taken another step since.
     trying_since: Option<SystemTime>,
     postponed: Option<Postponed>,
+    /// The latest slot in which the loop has seen an attempt. A server that restarts from a snapshot can show an earlier run as
+    /// unfinished again.
+    latest_started: Option<SystemTime>,
 }
 
 /// An unfinished run whose slot has refused an attempt.
@@ -137,7 +140,9 @@ pub(super) struct Plan {
 pub(super) fn plan(policy: &Policy, progress: Progress, snapshot: &Snapshot<'_>) -> Plan {
     // If the server's clock was set back, the due time can be after the next occurrence, which the loop would then
     // sleep through.
-    let progress = Progress { due: progress.due.min(snapshot.occurrences.next), ..progress };
+    let due = progress.due.min(snapshot.occurrences.next);
+    let seen = progress.latest_started.filter(|time| *time <= snapshot.occurrences.next);
+    let progress = Progress { due, latest_started: seen.max(snapshot.job.latest_started()), ..progress };
     let mut planning = Planning { policy, snapshot, now: snapshot.job.read_at(), progress, skipped: None };
     let step = planning.for_unfinished_run().unwrap_or_else(|| planning.for_latest_occurrence());
     let Planning { mut progress, skipped, .. } = planning;
@@ -160,9 +165,11 @@ impl Planning<'_> {
     fn for_unfinished_run(&mut self) -> Option<Step> {
         let job = self.snapshot.job;
         let run = job.unfinished_run()?;
-        let occurrence = run.scheduled_at()?;
+        let occurrence = run.scheduled_at().filter(|time| Some(*time) >= self.progress.latest_started)?;
         let following = self.policy.schedule.next_after(occurrence)?;
-        let time_left = self.time_left(following)?;
+        // After a change of the schedule, `following` may never have been due.
+        let time_left =
+            self.time_left(first_due_after(job, occurrence).map_or(following, |due| due.max(following)))?;
         // A job does not catch up after a pause.
         let is_paused =
             job.last_pause().is_some_and(|pause| pause.lasts_past(following.min(self.now).into()));
@@ -230,7 +237,7 @@ impl Planning<'_> {
         if self.snapshot.holds_lock {
             return Step::Start;
         }
-        if self.snapshot.job.running().is_some_and(|run| run.by_loop) {
+        if self.snapshot.job.running().is_some_and(|run| run.scheduled_at().is_some()) {
             return self.watch(limit);
         }
         // The server's clock may have been set back since the first try.
@@ -309,7 +316,12 @@ impl Progress {
         let has_attempt = attempts.into_iter().flatten().any(|attempt| attempt.scheduled_at() == Some(start));
         // After an attempt, the record is already due at the next occurrence, but this loop may have to retry.
         let due = if has_attempt { Some(latest) } else { recorded_due(schedule, job) };
-        Self { due: due.map_or(registered, |due| due.min(registered)), trying_since: None, postponed: None }
+        Self {
+            due: due.map_or(registered, |due| due.min(registered)),
+            trying_since: None,
+            postponed: None,
+            latest_started: None,
+        }
     }
 
     pub(super) fn due(self) -> SystemTime {
@@ -332,7 +344,8 @@ impl SlotView {
         let running = attempts.running.as_ref().filter(|_| !holds_lock);
         // A caller of `once` can start the next occurrence early. Old work must not follow it.
         let unfinished = attempts.failure.as_ref().filter(|failure| failure.is_unfinished());
-        let is_replaced = unfinished.zip(job).is_some_and(|(run, job)| job.has_started_after(&run.attempt));
+        let is_replaced =
+            unfinished.zip(job).is_some_and(|(run, job)| job.latest_started() > run.attempt.scheduled_at());
         // A failure to start has the number 0, and leaves the first attempt still to come.
         let has_started = attempts.latest().is_some_and(|last| last.number > 0 || last.retry.is_granted());
         match (refusal, running) {
@@ -354,6 +367,12 @@ pub(super) fn recorded_due(schedule: &Schedule, job: &JobStatus) -> Option<Syste
     // A host with other zone rules may have written `known.due`, so it need not be an occurrence here. `next_after`
     // excludes its argument, so the microsecond lets `known.due` itself be the result.
     schedule.next_after(SystemTime::from(known.due) - MICROSECOND)
+}
+
+/// Returns when the job has first been due after `occurrence`, under any of its schedules.
+fn first_due_after(job: &JobStatus, occurrence: SystemTime) -> Option<SystemTime> {
+    let missed = job.missed().map(|missed| missed.first()).filter(|first| *first > occurrence);
+    missed.into_iter().chain(job.next_occurrence()).min()
 }
 
 /// Returns the time from `earlier` to `later`, or zero if they are in the opposite order.

@@ -84,8 +84,8 @@ impl Lock {
 /// - After downtime or a long run, only the latest occurrence runs, if it is not [too late](Self::max_lateness). The
 ///   others are logged. A job can process their data too, from [`SlotAttempt::last_successful_occurrence`].
 /// - A job that has no record on the server first runs at the next occurrence.
-/// - If the schedule has changed, an occurrence that fell due before this loop began counts only if both schedules have it.
-///   One that only the previous schedule has is reported as missed.
+/// - A new schedule applies from the next occurrence, or from the first overdue one that the previous schedule has too. Overdue
+///   occurrences that only the previous schedule has are reported as missed.
 /// - If the slot has several [attempts](Slot::attempts), any instance repeats a failed run after a
 ///   [delay](Slot::retry_after), until the next occurrence. A run that was [asked to stop](Lock::request_stop) is not repeated.
 ///   [`Lock::retry_job`] allows one more attempt.
@@ -205,7 +205,7 @@ impl Scheduler {
     ///
     /// The loop waits for its place before it takes the lock, so another instance can do the run meanwhile, and the wait does
     /// not count towards [`Lock::max_hold`]. It does count towards [`max_lateness`](Self::max_lateness). A loop has no place
-    /// while it waits for another holder.
+    /// while it waits for another holder. With [`next`](Self::next), the place belongs to the [`SlotRun`] as a whole.
     pub fn run_limit(self, limit: &RunLimit) -> Self {
         Self { limit: limit.clone(), ..self }
     }

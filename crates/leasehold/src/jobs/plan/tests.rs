@@ -6,7 +6,7 @@ use super::SlotView::{Delayed, Done, Paused, Retryable, Running, Unstarted};
 use super::Step::{Queue, Read, Sleep, Start, Try, Watch};
 use super::*;
 use crate::job_records::fixed_slot::SlotId;
-use crate::job_records::{Pause, Success};
+use crate::job_records::{Missed, Pause, Success, occurrence};
 use crate::types::ClientHolder;
 
 const BASE: u64 = 1_800_000_000;
@@ -57,7 +57,7 @@ impl Case {
         let schedule = Schedule::new("*/10 * * * *", "UTC").unwrap();
         Self {
             policy: Policy { schedule, max_lateness: s(200), poll_interval: s(60), client: Uuid::nil() },
-            progress: Progress { due: at(due), trying_since: None, postponed: None },
+            progress: Progress { due: at(due), trying_since: None, postponed: None, latest_started: None },
             job: JobStatus { read_at: at(700).into(), ..JobStatus::default() },
             slot: None,
             holds_lock: false,
@@ -106,6 +106,19 @@ impl Case {
     fn paused(self, since: u64, until: u64) -> Self {
         let pause = Pause { since: at(since).into(), until: Some(at(until).into()), reason: String::new() };
         self.with(|case| case.job.pause = Some(pause))
+    }
+
+    /// Sets the record's due time, and an occurrence that a previous schedule has missed.
+    fn recorded_due(self, due: u64, missed: Option<u64>) -> Self {
+        self.with(|case| {
+            case.job.next_run = occurrence::select(&case.policy.schedule, at(due - 1).into(), false).ok();
+            case.job.missed =
+                missed.map(|time| Missed { first: at(time).into(), last: at(time).into(), count: 1 });
+        })
+    }
+
+    fn restored(self, snapshot: Self) -> Self {
+        Self { job: snapshot.job, ..self }
     }
 
     fn latest(self, view: SlotView) -> Self {
@@ -178,6 +191,7 @@ fn a_standby_watches_a_run_and_queues_only_behind_other_holders() {
     let open = || Case::due(600).latest(Unstarted);
     let run = |time| attempt(time, RETRY);
     let by_call = |time| SlotAttempt { by_loop: false, ..run(time) };
+    let named = SlotAttempt { slot: SlotId::named("by hand"), ..by_call(0) };
     let own = |case: &mut Case| case.policy.client = Uuid::max();
     check([
         ("a run while idle", Case::due(1_200).running(run(600)), Watch(s(60)), 1_200),
@@ -190,7 +204,8 @@ fn a_standby_watches_a_run_and_queues_only_behind_other_holders() {
         ("an earlier run until it is too late", open().running(run(0)).now(790), Watch(s(10)), 600),
         ("a holder for 1 s", open().trying_since(699), Try(s(1)), 600),
         ("a holder for 2 s", open().trying_since(698), Queue(s(100)), 600),
-        ("a call in another slot", open().running(by_call(0)).trying_since(698), Queue(s(100)), 600),
+        ("a call for an earlier occurrence", open().running(by_call(0)).trying_since(698), Watch(s(60)), 600),
+        ("a call in a named slot", open().running(named).trying_since(698), Queue(s(100)), 600),
     ]);
     let after_run = open().running(run(0)).trying_since(600).after_its_step();
     assert_eq!(
@@ -214,6 +229,7 @@ fn an_unfinished_run_precedes_the_latest_occurrence() {
         ("open under the lock", stopped().unfinished(0, Retryable).locked(), Start, 600),
         ("it may need a retry", Case::due(1_200).handed_over(600).unfinished(600, Retryable), Try(s(2)), 600),
         ("found under the lock", stopped().latest(Unstarted).locked(), read(0), 600),
+        ("first due later under its schedule", stopped().now(801).recorded_due(1_200, None), read(0), 600),
         ("just in time", stopped().now(800), read(0), 600),
         ("the latest is never too late", Case::due(1_200).handed_over(600).now(1_190), read(600), 1_200),
         ("after a short pause", stopped().paused(100, 200), read(0), 600),
@@ -231,6 +247,11 @@ fn an_unfinished_run_precedes_the_latest_occurrence() {
             ("stopped by an operator", due().failed(attempt(0, Retry::Stopped), None)),
             ("a crashed call", due().failed(by_call, None)),
             ("too late", stopped().now(801)),
+            ("too late under its schedule", stopped().now(801).recorded_due(1_200, Some(60))),
+            (
+                "restored from a snapshot",
+                due().running(attempt(600, RETRY)).after_its_step().restored(stopped()),
+            ),
             ("paused", stopped().paused(100, 900)),
             ("paused over the following occurrence", stopped().paused(100, 650)),
             ("a later one is running", stopped().running(attempt(600, RETRY))),

@@ -287,16 +287,18 @@ fn a_slow_start_does_not_make_a_failure_an_error_if_its_retry_follows() {
     Fleet::run(async |fleet| {
         // The first attempt fails 5 s before it would be too late for a retry.
         let slot = cron("* * * * *", 2).retry_after(SECOND * 10).unwrap();
-        let process = fleet.instance(&slot, |attempt| match attempt.number() {
+        fleet.instance(&slot, |attempt| match attempt.number() {
             1 => (SECOND * 35, false),
             _ => (SECOND, true),
         });
         sleep(SECOND * 59).await;
-        // The process is suspended between its acquisition and the start of its attempt.
+        // The server stalls between the acquisition and the start of the attempt.
         while fleet.scene.world.network().latest_expiry("job") == Some(Duration::ZERO) {
             sleep(ms(1)).await;
         }
-        process.pause_for(SECOND * 10).await;
+        fleet.scene.world.network().machines[0].is_frozen = true;
+        sleep(SECOND * 10).await;
+        fleet.scene.world.network().machines[0].is_frozen = false;
         assert_eq!(fleet.at(2).await.lost_runs(), 0);
         assert_eq!(fleet.attempts(), "00:01#1 00:01#2 00:02#1");
         assert_eq!(["WARN  attempt 1", "ERROR"].map(|text| Trace::current().count(text)), [1, 0]);
