@@ -136,7 +136,7 @@ on_both! {
             (10..13, [("0 2 * * *", "UTC"), ("0 0 2 * * ?", "Etc/UTC")], false),
             // The schedule is changed on all hosts between two runs.
             (13..16, [("0 3 * * *", "UTC"); 2], false),
-            (16..19, [("0 3 * * *", "UTC"), ("0 3 * * *", "Europe/Berlin")], true),
+            (16..19, [("0 3 * * *", "UTC"), ("0 5 * * *", "Europe/Berlin")], true),
         ];
         for (days, schedules, disagree) in hosts {
             for day in days {

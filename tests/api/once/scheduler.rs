@@ -384,6 +384,19 @@ async fn the_default_delay_is_30_seconds_unless_the_attempts_need_less() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_default_delay_does_not_apply_after_a_crash() {
+    let store = Store::new();
+    let runs = Runs::default();
+    let slot = hourly().attempts(2).unwrap();
+    let crashing = runs.replica(scheduler(&store.client(), &slot), HOUR, 0);
+    sleep(MINUTE * 30 + Duration::from_secs(1)).await;
+    crashing.task.abort();
+    let _standby = runs.replica(scheduler(&store.client(), &slot), HOUR, 0);
+    sleep(Duration::from_secs(5)).await;
+    assert_eq!(runs.attempts().len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn edits_of_a_schedule_raise_no_alarm() {
     let log = Log::capture();
     let client = Store::new().client();

@@ -171,26 +171,23 @@ async fn a_run_that_no_instance_takes_fails_after_a_minute_and_can_still_be_take
 
 #[tokio::test(start_paused = true)]
 async fn a_hand_over_does_not_clear_an_earlier_failure() {
-    // The earlier failure is that of the previous occurrence, or of the first attempt, whose retry is no cause for an alert.
-    for (attempts, second_start, is_retry_due) in [(1, HOUR, false), (2, SECOND * 100, true)] {
-        let (fleet, failing) = Fleet::with_run(hourly().attempts(attempts).unwrap(), Work::Fails).await;
-        failing.close_within(LIMIT).await;
-        let old = fleet.start("old", Work::OkAtRequest);
-        sleep_until(fleet.first_occurrence + second_start + SECOND).await;
-        let assert_failed = async |step: &str| {
-            let job = fleet.status().await;
-            assert_eq!((job.is_failed(), job.is_retry_due()), (true, is_retry_due), "{step}: {job:?}");
-        };
-        assert_failed("running").await;
-        old.close_within(LIMIT).await;
-        assert!(fleet.status().await.is_handed_over());
-        assert_failed("handed over").await;
-        let _new = fleet.start("new", Work::Finishes);
-        sleep(SECOND).await;
-        assert_failed("taken").await;
-        sleep(SECOND * 70).await;
-        assert!(!fleet.status().await.is_failed());
-    }
+    let (fleet, failing) = Fleet::with_run(hourly(), Work::Fails).await;
+    failing.close_within(LIMIT).await;
+    let old = fleet.start("old", Work::OkAtRequest);
+    sleep_until(fleet.first_occurrence + HOUR + SECOND).await;
+    let assert_alert = async |step: &str| {
+        let job = fleet.status().await;
+        assert!(job.is_failed() && !job.is_retry_due(), "{step}: {job:?}");
+    };
+    assert_alert("running").await;
+    old.close_within(LIMIT).await;
+    assert!(fleet.status().await.is_handed_over());
+    assert_alert("handed over").await;
+    let _new = fleet.start("new", Work::Finishes);
+    sleep(SECOND).await;
+    assert_alert("taken").await;
+    sleep(SECOND * 70).await;
+    assert!(!fleet.status().await.is_failed());
 }
 
 #[tokio::test(start_paused = true)]

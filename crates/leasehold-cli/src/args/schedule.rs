@@ -110,8 +110,8 @@ pub(crate) struct Retries {
     /// Minimum delay between a failed attempt and the next one
     ///
     /// `run` waits for this delay as it waits for the lock, and exits with 75 if --wait or --no-wait does not allow
-    /// that. `cron` retries a failure only until the next occurrence. Its default does not apply after a job that a
-    /// shutdown has ended. [default: 0s for `run`; for `cron`, 30s, or half the interval divided by --attempts if that is less]
+    /// that. `cron` retries a failure only until the next occurrence. Its default does not apply after a crash or
+    /// a shutdown. [default: 0s for `run`; for `cron`, 30s, or half the interval divided by --attempts if that is less]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = HEADING)]
     pub(crate) retry_after: Option<Duration>,
 }

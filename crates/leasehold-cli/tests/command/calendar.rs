@@ -231,19 +231,15 @@ async fn show_tells_a_failure_from_a_job_that_never_started_and_from_a_wrong_nam
 }
 
 #[tokio::test]
-async fn the_zone_of_the_host_is_the_default_and_a_disagreement_is_reported() {
+async fn the_zone_of_the_host_is_the_default_and_a_new_schedule_is_no_warning() {
     let Some(calendar) = Calendar::start().await else { return };
     calendar.set("2027-03-01T12:00:00Z").await;
-    for (cron, zone, slot, warns) in [
-        ("0 2 * * *", "Asia/Tokyo", "2027-02-28T17:00:00Z\n", false),
-        ("0 3 * * *", "UTC", "2027-03-01T03:00:00Z\n", true),
+    for (cron, zone, slot) in [
+        ("0 2 * * *", "Asia/Tokyo", "2027-02-28T17:00:00Z\n"),
+        ("0 3 * * *", "UTC", "2027-03-01T03:00:00Z\n"),
     ] {
         let output = execute(calendar.command(&["--cron", cron], "echo $LOCK_SLOT").env("TZ", zone)).await;
-        assert_eq!(
-            (&*output.out, output.err.contains("in Asia/Tokyo on the server")),
-            (slot, warns),
-            "{output:?}"
-        );
+        assert_eq!((&*output.out, &*output.err), (slot, ""));
     }
 }
 

@@ -165,7 +165,7 @@ impl Slot {
     /// Sets the least time from a failure to the next attempt. After a crash, the time counts from the start of the attempt.
     ///
     /// A scheduler's default is 30 s, or half of the interval divided by the [attempts](Self::attempts) if that is less. The default
-    /// does not apply after a run that a shutdown has cut short. For [`once`](crate::Lock::once), the default is zero.
+    /// does not apply after a crash, or after a run that a shutdown has cut short. For [`once`](crate::Lock::once), the default is zero.
     ///
     /// [`once`](crate::Lock::once) waits for it without holding the lock, or with a shorter `max_wait` fails
     /// with [`ErrorKind::TooSoon`](crate::ErrorKind::TooSoon).

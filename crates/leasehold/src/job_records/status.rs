@@ -86,7 +86,7 @@ impl JobStatus {
     /// out, although its slot is closed.
     ///
     /// A run that was [handed over](Self::is_handed_over) counts only if no instance has taken it within a minute. It does not
-    /// clear an earlier failure.
+    /// clear the failure of an earlier slot.
     #[must_use]
     pub fn is_failed(&self) -> bool {
         let is_excused =
@@ -94,14 +94,12 @@ impl JobStatus {
         (self.attempts.failing && !is_excused) || self.was_cut_short()
     }
 
-    /// Returns `true` if the record of a hand-over has replaced that of a failure which no success had cleared.
+    /// Returns `true` if the record of a hand-over has replaced the failure of an earlier slot, which no success had cleared.
     fn hand_over_hides_failure(&self) -> bool {
-        let handed_over = self.attempts.failed().filter(|attempt| attempt.retry == Retry::HandedOver);
-        handed_over.is_some_and(|run| run.number > 1 || self.has_lost_run_before(run))
-    }
-
-    /// Returns `true` if a slot other than that of `run` was lost by a failure, and no run has succeeded since.
-    fn has_lost_run_before(&self, run: &SlotAttempt) -> bool {
+        let Some(run) = self.attempts.failed().filter(|run| run.retry == Retry::HandedOver) else {
+            return false;
+        };
+        // The hand-over's own start has counted that failure as a lost run, unless it was counted before.
         let Some(lost) = self.counted.as_ref().filter(|lost| **lost != run.slot) else { return false };
         let succeeded =
             self.last_success().map(|last| last.slot.scheduled_at().unwrap_or(last.finished_at()));
@@ -179,10 +177,9 @@ impl JobStatus {
     pub fn is_retry_due(&self) -> bool {
         let failed = self.attempts.failed().filter(|failed| self.next_run.is_some() || failed.number <= 10);
         failed.is_some_and(|failed| match (self.running(), failed.retry) {
-            // The job is failed because of an earlier slot, which no attempt in this one retries.
-            (_, Retry::HandedOver) if self.has_lost_run_before(failed) => false,
+            // The job can be failed because of an earlier slot, which no attempt in this one retries.
+            (_, Retry::HandedOver) => false,
             (Some(running), _) if running.slot == failed.slot => self.is_failed(),
-            (_, Retry::HandedOver) => self.is_handed_over() && self.is_failed(),
             (_, Retry::After(delay)) => self.read_at < failed.time() + delay + OVERDUE_AFTER,
             _ => false,
         })

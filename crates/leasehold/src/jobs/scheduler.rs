@@ -119,7 +119,7 @@ impl Lock {
 ///
 /// - The following occurrence has been due for longer than [`max_lateness`](Self::max_lateness).
 /// - Any client has started a later occurrence, so old work never follows newer work. A later occurrence does not wait for
-///   the delay after a crash.
+///   a [delay](Slot::retry_after) that you have set.
 /// - The job was paused at or after the following occurrence.
 ///
 /// # Examples

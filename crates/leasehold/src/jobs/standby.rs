@@ -10,7 +10,7 @@ use crate::base::Kind;
 use crate::engine::{Patience, ensure_runtime};
 use crate::guard::Guard;
 use crate::primitives::{Lock, RwLock};
-use crate::types::Error;
+use crate::types::{Busy, Error};
 
 /// The shortest wait. A plan's limit can be nearly zero, and the loop would then ask again and again without waiting.
 const MIN_WAIT: Duration = Duration::from_millis(50);
@@ -73,7 +73,7 @@ impl Standby<'_> {
         };
         match result {
             // The queue is probably full of instances that can take the run, so this is no error.
-            Err(error) if error.busy().is_some_and(crate::Busy::is_queue_full) => {
+            Err(error) if error.busy().is_some_and(Busy::is_queue_full) => {
                 sleep(limit.clamp(MIN_WAIT, FULL_QUEUE_POLL_INTERVAL)).await;
                 Ok(None)
             }

@@ -8,7 +8,8 @@
 //! 3. The slot has had as many attempts as the caller allows.
 //! 4. The caller has waited for so long that the record of a success could have expired unseen.
 //! 5. The caller's delay has not passed since the previous attempt failed. After a crash, the delay counts from the start
-//!    of that attempt. A default delay is at most the one in that attempt's record, which is zero after a shutdown.
+//!    of that attempt. A default delay does not apply after a crash, because the next occurrence could replace the run
+//!    meanwhile. Otherwise it is at most the one in that attempt's record, which is zero after a shutdown.
 //!
 //! Cases 2, 3 and 5 do not apply if the previous attempt was handed over, or a retry was granted after it. Nor do they
 //! apply after a failure to start, which has the number 0.
@@ -63,7 +64,9 @@ impl<'a> StartRequest<'a> {
             return Some(Refusal::DeadlinePassed);
         }
         let previous = previous?;
+        let has_result = self.attempts.running.is_none() && self.attempts.failure.as_ref()?.error.is_some();
         let delay = match previous.retry {
+            _ if rules.has_default_delay && !has_result => Duration::ZERO,
             Retry::After(recorded) if rules.has_default_delay => rules.retry_after.min(recorded),
             _ => rules.retry_after,
         };

@@ -6,7 +6,7 @@
 --   id            tells a repeated request from another attempt of the same owner
 --   max_attempts  the caller's limit of attempts
 --   delay         the least time after a failure (ms)
---   default_delay the delay is at most the one in the record of the previous attempt
+--   default_delay the user has not chosen the delay
 --   deadline      from this time (us), a success may have expired unseen
 --   occurrence    the time of the slot (us), if it is an occurrence of a schedule
 --   missed        the occurrences without an attempt before this one, if any, like the field of that name

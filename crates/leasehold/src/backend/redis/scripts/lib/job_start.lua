@@ -18,7 +18,11 @@ local function may_start(request, records, now)
     return true
   end
   local has_attempts_left = previous.number < tonumber(request.max_attempts)
-  local delay = request.default_delay and previous.delay and math.min(request.delay, previous.delay) or request.delay
+  local delay = request.delay
+  if request.default_delay then
+    local has_result = not records.attempts.running and records.attempts.error
+    delay = has_result and math.min(delay, previous.delay or delay) or 0
+  end
   local has_waited = math.max(0, now - previous.time) >= delay * 1000
   return not previous.is_stopped and has_attempts_left and has_waited
 end
