@@ -4,6 +4,7 @@ mod imports;
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::LazyLock;
 
 use imports::Graph;
 
@@ -41,6 +42,9 @@ const LAYERS: [&str; 30] = [
     "base",
 ];
 
+/// Both tests need this graph, which takes seconds to parse.
+static CORE: LazyLock<Graph> = LazyLock::new(|| graph("leasehold/src/lib.rs"));
+
 fn graph(root: &str) -> Graph {
     imports::graph(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates").join(root))
 }
@@ -64,7 +68,7 @@ fn reaches(graph: &Graph, from: &str, target: &str, visited: &mut BTreeSet<Strin
 
 #[test]
 fn core_layers_import_only_downward() {
-    let graph = graph("leasehold/src/lib.rs");
+    let graph = &*CORE;
     let mut violations = Vec::new();
     for (module, targets) in graph.iter().filter(|(module, _)| !module.is_empty()) {
         for target in targets {
@@ -88,13 +92,11 @@ fn core_layers_import_only_downward() {
 #[test]
 fn no_crate_has_an_import_cycle() {
     let mut cycles = Vec::new();
-    for root in [
-        "leasehold/src/lib.rs",
-        "leasehold-fencing/src/lib.rs",
-        "leasehold-cli/src/main.rs",
-        "leasehold-testkit/src/lib.rs",
-    ] {
-        let mut graph = graph(root);
+    let others =
+        ["leasehold-fencing/src/lib.rs", "leasehold-cli/src/main.rs", "leasehold-testkit/src/lib.rs"];
+    for (root, mut graph) in
+        others.map(|root| (root, graph(root))).into_iter().chain([("leasehold", CORE.clone())])
+    {
         assert!(graph.len() > 10, "only {} modules of {root} were found", graph.len());
         // The one exception: a client creates its builder, and the builder creates the client.
         if let Some(targets) = graph.get_mut("client::builder") {

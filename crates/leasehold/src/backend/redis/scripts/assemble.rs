@@ -12,6 +12,7 @@
 //! `.ci/lua` checks its output for missing and unused definitions.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use leasehold_fencing::lua::{ISSUE, RAISE};
 
@@ -52,15 +53,16 @@ pub(super) struct Library(pub(super) BTreeMap<&'static str, Definition>);
 
 pub(super) struct Definition {
     source: &'static str,
-    /// The names that `source` calls without including them itself. Some are not library functions.
-    calls: Vec<&'static str>,
+    /// The names that `source` calls without including them itself. Some are not library functions. They are found at the
+    /// first use, because a short-lived process needs only a part of the library.
+    calls: OnceLock<Vec<&'static str>>,
 }
 
 /// A script that is being assembled.
 #[derive(Default)]
 struct Output<'a> {
     text: String,
-    /// The included names that are in scope, each with the indentation of its block.
+    /// The included names that are in scope, each with the indentation of its block. The innermost block is last.
     scope: Vec<(&'a str, usize)>,
 }
 
@@ -75,7 +77,7 @@ impl Library {
             Some((name, source))
         });
         let all = functions.chain([("ISSUE", ISSUE), ("RAISE", RAISE)]);
-        Self(all.map(|(name, source)| (name, Definition { source, calls: calls(source) })).collect())
+        Self(all.map(|(name, source)| (name, Definition { source, calls: OnceLock::new() })).collect())
     }
 
     /// Expands the includes in `source`, and drops comments and blank lines so that the server caches only
@@ -87,14 +89,14 @@ impl Library {
     }
 
     fn expand<'a>(&self, source: &'a str, margin: usize, output: &mut Output<'a>) -> Result<(), String> {
+        let padding = " ".repeat(margin);
         for line in source.lines() {
-            let indent = margin + line.len() - line.trim_start().len();
-            for name in includes(line) {
-                self.include(name, indent, output)?;
-            }
+            let indent = margin + line.len() - line.trim_ascii_start().len();
             if is_code(line) {
-                output.scope.retain(|&(_, block)| block <= indent);
-                output.text.extend([&" ".repeat(margin), line, "\n"]);
+                while output.scope.pop_if(|(_, block)| *block > indent).is_some() {}
+                output.text.extend([&padding, line, "\n"]);
+            } else {
+                includes(line).try_for_each(|name| self.include(name, indent, output))?;
             }
         }
         Ok(())
@@ -106,7 +108,8 @@ impl Library {
             return Ok(());
         }
         output.scope.push((name, indent));
-        for callee in definition.calls.iter().filter(|callee| self.0.contains_key(*callee)) {
+        let callees = definition.calls.get_or_init(|| calls(definition.source));
+        for callee in callees.iter().filter(|callee| self.0.contains_key(*callee)) {
             self.include(callee, indent, output)?;
         }
         self.expand(definition.source, indent, output)
@@ -114,12 +117,12 @@ impl Library {
 }
 
 fn is_code(line: &str) -> bool {
-    let line = line.trim_start();
+    let line = line.trim_ascii_start();
     !line.is_empty() && !line.starts_with("--")
 }
 
 fn includes(line: &str) -> impl Iterator<Item = &str> {
-    line.trim_start().strip_prefix("--@include").unwrap_or_default().split_whitespace()
+    line.trim_ascii_start().strip_prefix("--@include").unwrap_or_default().split_ascii_whitespace()
 }
 
 fn calls(source: &str) -> Vec<&str> {
