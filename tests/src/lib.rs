@@ -136,7 +136,7 @@ pub fn is_full_run() -> bool {
     std::env::var("CI_FULL").is_ok_and(|value| value == "1")
 }
 
-/// Returns the size of a test of scale: `large` in CI or with `CI_FULL=1`, and otherwise `small`.
+/// Returns the size of a test of scale: `large` with `CI` or `CI_FULL=1`, and otherwise `small`.
 #[must_use]
 pub fn test_size<T>(small: T, large: T) -> T {
     if is_full_run() || std::env::var_os("CI").is_some() { large } else { small }

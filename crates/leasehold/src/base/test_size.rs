@@ -1,12 +1,12 @@
 //! Chooses how many cases the slowest tests run, and how large they are.
 //!
-//! `cargo test` runs a sample. CI, which sets the variable `CI`, runs all cases, and `CI_FULL=1` adds random ones.
+//! `cargo test` runs a sample. With the variable `CI`, it runs all cases, and `CI_FULL=1` also adds random ones.
 
 pub(crate) fn is_full_run() -> bool {
     std::env::var("CI_FULL").is_ok_and(|value| value == "1")
 }
 
-/// Returns the value for this run: by default, in CI, or in the full run.
+/// Returns the value for this run: by default, with `CI`, or in the full run.
 pub(crate) fn choose<T>(default: T, ci: T, full: T) -> T {
     if is_full_run() {
         full
@@ -17,7 +17,7 @@ pub(crate) fn choose<T>(default: T, ci: T, full: T) -> T {
     }
 }
 
-/// Returns all `cases` in CI, and otherwise one in `step`, starting with the first.
+/// Returns all `cases` with `CI` or in the full run, and otherwise one in `step`, starting with the first.
 pub(crate) fn sample<T>(cases: impl IntoIterator<Item = T>, step: usize) -> impl Iterator<Item = T> {
     cases.into_iter().step_by(choose(step, 1, 1))
 }

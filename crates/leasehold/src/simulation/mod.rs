@@ -7,7 +7,7 @@
 //! of one seed differ, compare their traces. The usual causes are an unbiased `select!`, the order of a hash map, and a
 //! `watch` channel with several receivers in one task.
 //!
-//! - `random` runs a random workload. CI runs one seed for each severity on each deployment.
+//! - `random` runs a random workload. With `CI`, it has one seed for each severity on each deployment.
 //! - `scenarios` has each message fault at each position of ten exchanges, server and quorum outages, slow links, and
 //!   recovery.
 //! - `engine` checks which requests the client sends when single requests, replies and push messages fail or are
@@ -77,8 +77,8 @@ fn repeating_a_seed_gives_the_same_digest() {
     assert!(first.windows(2).all(|pair| pair[0] != pair[1]), "{first:?}");
 }
 
-/// Runs seeds of one severity. The `seeds` have one kind of deployment each. CI runs them all, and the full run
-/// five times as many. By default only one runs, and each severity has a different kind of deployment.
+/// Runs seeds of one severity. The `seeds` have one kind of deployment each. With `CI` they all run, and in the full
+/// run five times as many. By default only one runs, and each severity has a different kind of deployment.
 fn run_seeds(seeds: Range<u64>) {
     let default = seeds.start + seeds.start / 4 % 4;
     let seeds = test_size::choose(default..default + 1, seeds.clone(), seeds);

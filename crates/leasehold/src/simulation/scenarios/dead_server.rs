@@ -7,6 +7,7 @@ use leasehold_fencing::FencedCommand;
 use tokio::time::{Instant, sleep};
 
 use super::scene::{Peer, Scene};
+use crate::base::test_size;
 use crate::simulation::ms;
 use crate::simulation::world::{Failover, Host, Layout, OldConnections, Trace};
 use crate::{ErrorKind, Held, Schedule, Slot};
@@ -336,7 +337,7 @@ fn with_a_replica_a_release_keeps_the_limit_but_a_standby_does_not_wait() {
 #[test]
 fn dead_servers_of_a_quorum_delay_closing_by_about_two_seconds() {
     // The first server keeps the queue.
-    for dead in [0..1, 2..3, 0..2, 1..3, 0..3] {
+    for dead in test_size::sample([0..1, 2..3, 0..2, 1..3, 0..3], 3) {
         for outage in Outage::ALL {
             for activity in [Activity::Standby, Activity::Run] {
                 Scene::run(Layout::Quorum(3), async |scene| {

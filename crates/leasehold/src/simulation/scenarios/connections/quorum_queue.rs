@@ -1,6 +1,7 @@
 //! The waiters of a quorum move to the next server if the server of their queue fails. All clients have the default timeouts.
 
 use super::*;
+use crate::base::test_size;
 
 /// The time in which the waiters must have moved.
 const MOVE_TIME: Duration = ms(8_000);
@@ -59,7 +60,7 @@ fn a_waiter_gets_a_lock_that_is_released_after_its_server_has_failed() {
 #[test]
 fn a_waiter_with_a_round_trip_of_300_ms_moves_in_time() {
     for failure in Failure::ALL {
-        for step in 0..11 {
+        for step in test_size::sample(0..11, 5) {
             Fixture::run(Quorum(3), async |f| {
                 // This lease is too long to cause a recheck.
                 let _guard = hold(&other_client(&f).await.renewed(LONG).unwrap()).await;
@@ -78,7 +79,7 @@ fn a_waiter_with_a_round_trip_of_300_ms_moves_in_time() {
 #[test]
 fn waiters_keep_their_order_and_stay_ahead_of_a_newcomer() {
     for failure in Failure::ALL {
-        for seconds in [8, 10, 14, 19, 25, 32, 40] {
+        for seconds in test_size::sample([8, 10, 14, 19, 25, 32, 40], 3) {
             Fixture::run(Quorum(3), async |f| {
                 let mut guard = hold(&other_client(&f).await).await;
                 let (one, another, newcomer) =

@@ -159,7 +159,7 @@ fn hosts_with_different_zone_rules_run_an_occurrence_once() {
         ("5 1/2 * * *", ["MST7", "PST8"], "00:05#1 02:05#1 04:05#1"),
         ("5 1/2 * * *", ["PST8", "MST7"], "00:05#1 02:05#1 04:05#1"),
     ];
-    for (expression, zones, expected) in test_size::sample(cases, 5) {
+    for (expression, zones, expected) in test_size::sample(cases, cases.len()) {
         Fleet::run(async |fleet| {
             for rules in zones {
                 fleet.instance(&Slot::cron(Schedule::in_vancouver(expression, rules)), QUICK);

@@ -89,7 +89,7 @@ fn the_requests_to_a_slow_server_do_not_grow_with_the_calls_that_max_waiters_ref
 
 #[test]
 fn calls_to_a_distant_server_end_as_busy_within_two_round_trips() {
-    for round_trip in [ms(300), ms(450)] {
+    for round_trip in test_size::sample([ms(450), ms(300)], 2) {
         Scene::run(Layout::Standalone, async |scene| {
             let shop = Shop::open(&scene, None).await;
             let opened = Instant::now();
