@@ -113,7 +113,8 @@ def example_command(command: str) -> str:
     """Only `.ci/run consumers` builds the library again for an example's features. The workspace's build has them."""
     if "--features" in command:
         return re.sub(r" (-p|--features) \S+", "", command)
-    return " ".join([command, *UNOPTIMIZED])
+    # Without a package, the command has the workspace's features, and other options would only build everything again.
+    return " ".join([command, *UNOPTIMIZED]) if " -p " in command else command
 
 
 def main() -> None:
