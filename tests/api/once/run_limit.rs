@@ -50,7 +50,9 @@ impl Service {
 async fn jobs_wait_for_a_place_without_using_their_max_hold() {
     let service = Service::new(&Store::new(), 10);
     let names: Vec<_> = (0..100).map(|job| format!("job {job}")).collect();
-    names.iter().for_each(|name| service.schedule(name));
+    for name in &names {
+        service.schedule(name);
+    }
     let minutes: Vec<_> = service.starts_until(11).await.into_iter().map(|(_, minute)| minute).collect();
     assert_eq!(minutes, (1..=10).flat_map(|minute| [minute; 10]).collect::<Vec<_>>());
     for name in &names {

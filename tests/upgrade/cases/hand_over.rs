@@ -35,7 +35,8 @@ async fn a_standby_takes_over_a_run_without_using_an_attempt() {
         schedule!(first, a, expression, started, |held| held.stop_requested());
         let run = starts.recv().await.unwrap();
         schedule!(second, b, expression, started, |_| async {});
-        eventually("the standby waits", TIMEOUT, async || b.inspect("job").await.unwrap().queue_len() == 1).await;
+        eventually("the standby waits", TIMEOUT, async || b.inspect("job").await.unwrap().queue_len() == 1)
+            .await;
         a.close_within(scale_timeout(Duration::from_secs(8))).await;
 
         assert_eq!(starts.recv().await.unwrap(), run);

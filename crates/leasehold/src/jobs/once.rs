@@ -94,7 +94,7 @@ impl Lock {
     ///
     /// [`ErrorKind::Exhausted`](crate::ErrorKind::Exhausted) if all attempts of the slot have failed, and
     /// [`ErrorKind::TooSoon`] if the delay after a failure would outlast `max_wait`. See also
-    /// [`run`](Self::run), [`check_slot`](Self::check_slot) and [`OpenSlot::start`]. Like
+    /// [`run`](Self::run), [`check_slot`](Self::check_slot) and [`OpenSlot::start`](super::OpenSlot::start). Like
     /// [`acquire`](Self::acquire), it keeps retrying while the server is unreachable. Once `work` has completed, it does
     /// not fail: [`Ran::record`] reports a success that could not be recorded. [`ErrorKind::Lost`] from this call
     /// therefore means that `work` has not completed. In `Ran::record`, it means that `work` has completed.

@@ -32,6 +32,7 @@ const CALL_LINGER: Duration = Duration::from_secs(600);
 const LOOP_LINGER: Duration = Duration::from_secs(120);
 
 /// A caller's request to record its schedule without starting an attempt.
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct Registration<'a> {
     pub(crate) slot: &'a FixedSlot,
     /// The caller wants to replace another schedule.
