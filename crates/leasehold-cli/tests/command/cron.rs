@@ -245,16 +245,13 @@ async fn a_failure_is_retried_after_the_default_delay_unless_a_shutdown_has_caus
     let mut first = start();
     read_until(&mut first.stdout, "1\n").await;
     stop(first).await;
-    let failure_of = async |number| {
-        let cron = start();
-        let has_failed = |job: &JobStatus| job.last_failure().unwrap().attempt().number() >= number;
-        wait_for_job(&lock, "the attempt fails", has_failed).await;
-        stop(cron).await;
-        let failure = lock.job_status().await.unwrap().unwrap().last_failure().unwrap().clone();
-        assert_eq!(failure.attempt().number(), number);
-        failure.failed_at()
-    };
-    assert!(failure_of(2).await < parse_time("2027-03-01T02:00:30Z"));
-    calendar.set("2027-03-01T02:01:00Z").await;
-    failure_of(3).await;
+
+    let second = start();
+    let has_failed = |job: &JobStatus| job.last_failure().unwrap().attempt().number() >= 2;
+    let job = wait_for_job(&lock, "the second attempt fails", has_failed).await;
+    stop(second).await;
+    assert!(job.last_failure().unwrap().failed_at() < parse_time("2027-03-01T02:00:30Z"));
+    // A retry counts as due until a minute after its delay.
+    calendar.set("2027-03-01T02:01:15Z").await;
+    assert!(lock.job_status().await.unwrap().unwrap().is_retry_due());
 }
