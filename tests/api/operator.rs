@@ -204,7 +204,7 @@ async fn long_queue_is_listed_in_order() {
     let server = Server::start().await;
     let client = client(&server).await;
     let mut inspector = Inspector::on(&server).await;
-    let _guard = acquire(&client, Kind::Lock, "a").await.unwrap();
+    let guard = acquire(&client, Kind::Lock, "a").await.unwrap();
     let labels: Vec<_> = (0..110).map(|index| index.to_string()).collect();
     for (index, label) in labels.iter().enumerate() {
         let lock = client.lock("a").unwrap().label(label).unwrap();
@@ -213,5 +213,6 @@ async fn long_queue_is_listed_in_order() {
     }
     let seen = client.inspect("a").await.unwrap();
     assert_eq!(seen.waiters().iter().map(|waiter| waiter.label().unwrap()).collect::<Vec<_>>(), labels);
+    drop(guard);
     client.close_within(TIMEOUT).await;
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use leasehold::Client;
 use leasehold_testkit::{Cluster, Failover, Server};
+use leasehold_tests::test_size;
 
 use super::holds::Holds;
 use crate::support::{connect, finish, patient_sentinels, wait_for_primary};
@@ -22,7 +23,8 @@ async fn a_rolling_restart_of_a_sentinel_group_ends_no_hold() {
     let [primary, replica] = group.nodes() else { unreachable!() };
     let client = connect(&group.url(), group.prefix()).await;
     let holds = Holds::acquire(&client, "").await;
-    for node in group.sentinels().iter().chain([replica]) {
+    let sentinels = test_size(&group.sentinels()[..1], group.sentinels());
+    for node in sentinels.iter().chain([replica]) {
         restart(node, &client, "free").await;
         group.wait_until_settled().await;
     }
@@ -42,7 +44,8 @@ async fn a_rolling_restart_of_a_cluster_ends_no_hold() {
     // A hash tag of each shard.
     let tags = ["{b}", "{c}", "{a}"];
     let holds = join_all(tags.map(|tag| Holds::acquire(&client, tag))).await;
-    for ((primary, replica), tag) in primaries.iter().zip(replicas).zip(tags) {
+    let shards = primaries.iter().zip(replicas).zip(tags);
+    for ((primary, replica), tag) in shards.take(test_size(1, tags.len())) {
         assert_eq!(cluster.primary_of(tag).await, primary);
         restart(replica, &client, tag).await;
         cluster.wait_until_settled().await;
