@@ -10,7 +10,6 @@ async fn asked_holder_keeps_its_hold_until_it_releases() {
     for_each_kind(|mut fixture: Fixture| async move {
         let hold = fixture.handle().acquire_free().await;
         let first = hold.holds().remove(0);
-        let token = first.stop_token();
         let waiter = tokio::spawn({
             let rival = fixture.rival();
             async move { rival.acquire().await.unwrap() }
@@ -18,11 +17,11 @@ async fn asked_holder_keeps_its_hold_until_it_releases() {
         fixture.until_queued().await;
         let operator = fixture.kind.handle(&fixture.two, "a");
         let seen = operator.inspect_holds().await.remove(0);
-        assert!(seen.stop_reason().is_none() && !first.is_stop_requested() && !token.is_cancelled());
+        assert!(seen.stop_reason().is_none() && !first.is_stop_requested());
 
         assert_eq!(operator.request_stop(&seen, "deploy").await.unwrap(), StopOutcome::Requested);
         assert_eq!(within("the request arrives", TIMEOUT, hold.stop_requested()).await, "deploy");
-        assert!(first.is_stop_requested() && token.is_cancelled());
+        assert!(first.is_stop_requested());
         assert!(!first.cancellation_token().is_cancelled());
         hold.confirm().await.unwrap();
         assert!(hold.is_held() && !waiter.is_finished());

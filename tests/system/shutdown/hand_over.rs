@@ -19,10 +19,6 @@ enum Work {
     ErrorAtRequest,
     /// Returns `Ok` after a nested call has seen a request.
     OkAtNestedRequest,
-    OkAtToken,
-    ErrorAtToken,
-    /// Returns the error of a nested call that has taken a token, and has finished after 70 s.
-    FinishesWithNestedToken,
     /// Fails after 70 s without having checked.
     Fails,
     PanicsAtRequest,
@@ -37,19 +33,13 @@ impl Work {
                 sleep(SECOND * 70).await;
             }
             Self::Fails => sleep(SECOND * 70).await,
-            Self::OkAtToken | Self::ErrorAtToken => held.stop_token().cancelled().await,
             Self::OkAtNestedRequest => {
                 drop(client.lock("page").unwrap().run(async |held| held.stop_requested().await).await);
-            }
-            Self::FinishesWithNestedToken => {
-                let work = async |held: Held| drop((held.stop_token(), sleep(SECOND * 70).await));
-                let done = client.lock("page").unwrap().run(work).await.unwrap();
-                done.into_output().map_err(|_| "stopped")?;
             }
             _ => drop(held.stop_requested().await),
         }
         match self {
-            Self::ErrorAtRequest | Self::ErrorAtToken | Self::Fails => Err("unfinished"),
+            Self::ErrorAtRequest | Self::Fails => Err("unfinished"),
             Self::PanicsAtRequest => panic!("out of paper"),
             Self::HangsAtRequest => pending().await,
             _ => Ok(()),
@@ -110,7 +100,7 @@ impl Fleet {
 
 #[tokio::test(start_paused = true)]
 async fn a_run_that_stops_for_a_shutdown_is_taken_at_once_with_the_same_number() {
-    for work in [Work::OkAtRequest, Work::ErrorAtRequest, Work::OkAtNestedRequest, Work::ErrorAtToken] {
+    for work in [Work::OkAtRequest, Work::ErrorAtRequest, Work::OkAtNestedRequest] {
         let (fleet, old) = Fleet::with_run(hourly().retry_after(MINUTE * 10).unwrap(), work).await;
         let _new = fleet.start("new", Work::Finishes);
         old.close_within(LIMIT).await;
@@ -215,7 +205,7 @@ async fn a_run_that_finishes_without_seeing_the_request_succeeds_and_is_not_repe
 
 #[tokio::test(start_paused = true)]
 async fn a_run_that_has_not_stopped_by_itself_uses_its_attempt() {
-    for work in [Work::PanicsAtRequest, Work::HangsAtRequest, Work::OkAtToken, Work::Fails] {
+    for work in [Work::PanicsAtRequest, Work::HangsAtRequest, Work::Fails] {
         let (fleet, old) = Fleet::with_run(hourly(), work).await;
         let _new = fleet.start("new", Work::Finishes);
         old.close_within(LIMIT).await;
@@ -229,14 +219,12 @@ async fn a_run_that_has_not_stopped_by_itself_uses_its_attempt() {
 
 #[tokio::test(start_paused = true)]
 async fn a_run_that_closing_has_cut_short_is_retried_without_the_default_delay() {
-    for (work, retry) in [(Work::OkAtToken, "new #2 at 51"), (Work::HangsAtRequest, "new #2 at 81")] {
-        let (fleet, old) = Fleet::with_run(hourly().attempts(2).unwrap(), work).await;
-        let _new = fleet.start("new", Work::Finishes);
-        old.close_within(LIMIT).await;
-        sleep(MINUTE * 30).await;
-        assert_eq!(fleet.runs(), ["old #1 at 0", retry]);
-        assert_eq!(fleet.log.errors(), [""; 0]);
-    }
+    let (fleet, old) = Fleet::with_run(hourly().attempts(2).unwrap(), Work::HangsAtRequest).await;
+    let _new = fleet.start("new", Work::Finishes);
+    old.close_within(LIMIT).await;
+    sleep(MINUTE * 30).await;
+    assert_eq!(fleet.runs(), ["old #1 at 0", "new #2 at 81"]);
+    assert_eq!(fleet.log.errors(), [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -276,15 +264,6 @@ async fn once_uses_its_attempt_at_a_shutdown_and_keeps_the_others() {
         let next = lock.once(&slot, async |held| anyhow::Ok(held.slot_attempt().unwrap().number())).await;
         assert_eq!(next.map(|once| once.into_result().unwrap()).map_err(|error| error.kind()), expected);
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_finished_run_is_not_repeated_because_a_nested_call_has_taken_a_token() {
-    let (fleet, old) = Fleet::with_run(hourly(), Work::FinishesWithNestedToken).await;
-    let _new = fleet.start("new", Work::Finishes);
-    old.close_within(LIMIT).await;
-    sleep(MINUTE * 30).await;
-    assert_eq!(fleet.runs(), ["old #1 at 0"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -72,17 +72,6 @@ async fn work_that_has_seen_a_request_is_closed_unless_an_operator_has_asked() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_token_counts_as_seeing_once_there_is_a_request() {
-    let work = async |held: Held| {
-        drop(held.stop_token());
-        sleep(SECOND * 2).await;
-    };
-    assert_eq!(Request::Closing.error_of(work).await, Some(ErrorKind::Closed));
-    assert_eq!(Request::Operator.error_of(work).await, Some(ErrorKind::Stopped));
-    assert_eq!(outcome(Store::new().client().lock("a").unwrap().run(work).await), Ok(()));
-}
-
-#[tokio::test(start_paused = true)]
 async fn an_operators_reason_is_not_mistaken_for_closing() {
     let client = Store::new().client();
     let lock = client.lock("a").unwrap();

@@ -154,8 +154,6 @@ impl Held {
         get fn is_stop_requested() -> bool;
         /// Returns the reason if there is a request to stop.
         get fn stop_reason() -> Option<&str>;
-        /// Returns a token that is cancelled at a request to stop.
-        get fn stop_token() -> CancellationToken;
         /// Checks with the server that the lock is still held, and returns the remaining time.
         wait fn confirm() -> Duration;
     }

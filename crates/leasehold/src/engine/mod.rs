@@ -21,7 +21,7 @@ mod tasks;
 pub(crate) use closing::close;
 pub(crate) use context::{Settings, ensure_runtime};
 pub(crate) use driver::Driver;
-pub(crate) use events::call::{RunningCall, note_spawned_call};
+pub(crate) use events::call::{RunningCall, note_stopped_spawned_call};
 pub(crate) use events::loss::{ensure_held, hold_state, lose};
 pub(crate) use events::work::{end_work, lease_of, move_to_current_task, report_detached};
 pub(crate) use ops::acquire::acquisition::Acquired;
@@ -52,7 +52,5 @@ pub(crate) use ops::watch::{Watcher, observe};
 pub(crate) use shutdown::SHUTDOWN_WAIT;
 #[cfg(feature = "blocking")]
 pub(crate) use state::Delayed;
-pub(crate) use state::{
-    Awareness, EnclosingWork, IfAbandoned, Nesting, Record, RunningAttempt, Spec, Stop, WorkKind,
-};
+pub(crate) use state::{EnclosingWork, IfAbandoned, Nesting, Record, RunningAttempt, Spec, Stop, WorkKind};
 pub(crate) use tasks::leader_value::LeaderValue;

@@ -101,9 +101,7 @@ impl Held {
     ///
     /// # Requests to stop
     ///
-    /// Calls in the scope receive this hold's [requests to stop](Self::stop_requested). Calls of the same lock also share
-    /// what its work knows: once any of them has taken a [`stop_token`](Self::stop_token), a request makes all of them count
-    /// as stopped.
+    /// Calls in the scope receive this hold's [requests to stop](Self::stop_requested).
     ///
     /// While the client [closes](crate::Client::close_within), a task in the scope can use it for as long as the hold's work
     /// can.

@@ -20,7 +20,7 @@ use super::single::Guard;
 use super::turn::Turn;
 use super::work::{Executing, while_held};
 use crate::base::{HoldState, Outcome, panic};
-use crate::engine::{self, Awareness, IfAbandoned, RunningCall};
+use crate::engine::{self, IfAbandoned, RunningCall};
 use crate::types::{Done, Error, ErrorKind};
 
 /// Spawns `run`, which owns the guards of `holds`, and waits for its result. `holds` must not be empty. The output of
@@ -51,8 +51,7 @@ where
         Ok(Done { output: output?, stopped, lock, release })
     });
 
-    let mut report =
-        Report { lock: lock.clone(), span: Span::current(), result: None, awareness: Awareness::Unaware };
+    let mut report = Report { lock: lock.clone(), span: Span::current(), result: None, is_stopped: false };
     let task = async move {
         for Held { driver, record, .. } in &holds {
             engine::move_to_current_task(&driver.context, record);
@@ -62,7 +61,7 @@ where
             result = AssertUnwindSafe(scope.around(run)).catch_unwind() => Some(result),
             never = warn_if_left_running(send_report.closed(), &holds[0]) => match never {},
         };
-        report.awareness = running.awareness();
+        report.is_stopped = running.is_stopped();
         enclosing.finish();
         // If the caller has gone, this drops the report. A closing client waits for what that logs.
         drop(send_report.send(report));
@@ -71,7 +70,9 @@ where
 
     driver.background.spawn_work(&runtime, task.in_current_span());
     let result = (&mut call.receive_report).await.ok().and_then(|mut report| {
-        engine::note_spawned_call(report.awareness);
+        if report.is_stopped {
+            engine::note_stopped_spawned_call();
+        }
         report.result.take()
     });
     match result {
@@ -219,7 +220,7 @@ struct Report<T> {
     lock: String,
     span: Span,
     result: Option<thread::Result<Result<Done<T>, Error>>>,
-    awareness: Awareness,
+    is_stopped: bool,
 }
 
 impl<T> Drop for Report<T> {

@@ -1,7 +1,6 @@
 //! How a holder learns that it has been asked to finish.
 
 use futures_util::future::select_all;
-use tokio_util::sync::CancellationToken;
 
 use super::held::Held;
 use super::multi::AllHeld;
@@ -77,21 +76,11 @@ impl Held {
     pub fn stop_reason(&self) -> Option<&str> {
         self.record.stop().check()
     }
-
-    /// Returns a token that is cancelled at a [request to stop](Self::stop_requested). A loss cancels only the
-    /// [`cancellation_token`](Self::cancellation_token).
-    ///
-    /// The client cannot tell whether the work reads the token. Work that has taken one therefore counts as stopped after any
-    /// request, even if it has finished. Prefer [`is_stop_requested`](Self::is_stop_requested) where you can.
-    #[must_use]
-    pub fn stop_token(&self) -> CancellationToken {
-        self.record.stop().take_token()
-    }
 }
 
 impl AllHeld {
     /// Waits until the holder of any of the locks is asked to stop, and returns the reason. See
-    /// [`Held::stop_requested`]. Each of the [`holds`](Self::holds) has its own [token](Held::stop_token).
+    /// [`Held::stop_requested`].
     ///
     /// # Cancel safety
     ///

@@ -54,9 +54,6 @@ impl Scheduler {
     ///
     /// - A run that panics, or that closing drops because it has not returned in time.
     /// - A run that another client has asked to stop.
-    /// - A run that has only taken a [`stop_token`](Held::stop_token), and returns `Ok`. It may or may not have finished, so return
-    ///   an error to hand it over.
-    /// - A run in which only a nested call has taken such a token, whatever the run returns.
     /// - A run whose hand-over does not reach the server before closing ends its hold.
     ///
     /// # Errors
@@ -177,14 +174,12 @@ impl ScheduledRun {
     /// Returns the end of a run whose work has returned or panicked. A panic is a failure, so that it does not end the loop.
     pub(crate) fn end_of(&self, result: std::thread::Result<Result<(), impl Display>>) -> RunEnd {
         match result {
-            Ok(Ok(())) if self.call.has_stopped_for_closing(false) => {
+            Ok(Ok(())) if self.call.has_stopped_for_closing() => {
                 RunEnd::HandedOver("the work has stopped for a shutdown".to_owned())
             }
             Ok(Ok(())) => self.call.stop_error().map_or(RunEnd::Succeeded, RunEnd::Stopped),
             // The alternate form of an `anyhow::Error` includes its causes.
-            Ok(Err(error)) if self.call.has_stopped_for_closing(true) => {
-                RunEnd::HandedOver(format!("{error:#}"))
-            }
+            Ok(Err(error)) if self.call.has_stopped_for_closing() => RunEnd::HandedOver(format!("{error:#}")),
             Ok(Err(error)) => RunEnd::Failed(format!("{error:#}")),
             Err(payload) => {
                 cancel_helpers(&self.run.guard);

@@ -6,7 +6,7 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::work;
 use crate::engine::context::Context;
-use crate::engine::state::{Awareness, EnclosingWork, NestedStops, Record, Stop, Work, WorkKind};
+use crate::engine::state::{EnclosingWork, NestedStops, Record, Stop, Work, WorkKind};
 use crate::types::{Error, ErrorKind};
 
 /// Makes a closing client wait, and keep the call's holds for as long as [`Work::continues_in`] says.
@@ -126,9 +126,9 @@ impl RunningCall {
         self.inner.clone()
     }
 
-    pub(crate) fn awareness(&self) -> Awareness {
-        let of_hold = |hold: &CallHold| hold.record.stop().awareness(hold.earlier_sightings);
-        self.holds.iter().map(of_hold).max().unwrap_or(Awareness::Unaware)
+    /// Returns `true` if the work has seen a request to stop, and so may have returned early.
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.holds.iter().any(|hold| hold.record.stop().sightings() > hold.earlier_sightings)
     }
 
     fn operator_reason(&self) -> Option<&str> {
@@ -137,7 +137,7 @@ impl RunningCall {
 
     /// Returns the error for work that may have returned early because of a request to stop.
     pub(crate) fn stop_error(&self) -> Option<Error> {
-        (self.awareness() != Awareness::Unaware).then(|| match self.operator_reason() {
+        self.is_stopped().then(|| match self.operator_reason() {
             None => {
                 Error::new(ErrorKind::Closed, "the work was asked to stop, because the client is closing")
             }
@@ -146,20 +146,17 @@ impl RunningCall {
         })
     }
 
-    /// Returns `true` if work that has returned has stopped because of closing alone. Work that has only taken a token may
-    /// have finished, so it must also have returned an error.
+    /// Returns `true` if work that has returned has stopped because of closing alone.
     #[cfg(feature = "schedule")]
-    pub(crate) fn has_stopped_for_closing(&self, has_failed: bool) -> bool {
-        let needed = if has_failed { Awareness::HasToken } else { Awareness::Seen };
-        self.awareness() >= needed && self.operator_reason().is_none()
+    pub(crate) fn has_stopped_for_closing(&self) -> bool {
+        self.is_stopped() && self.operator_reason().is_none()
     }
 }
 
 impl Drop for RunningCall {
     fn drop(&mut self) {
-        if !self.outer_stops.is_empty() {
-            let awareness = self.awareness();
-            self.outer_stops.iter().for_each(|outer| outer.note_nested_call(awareness));
+        if !self.outer_stops.is_empty() && self.is_stopped() {
+            self.outer_stops.iter().for_each(|outer| outer.note_stopped_call());
         }
         self.work.end_call();
         for hold in &self.holds {
@@ -172,7 +169,7 @@ fn stops_of(records: &[Arc<Record>]) -> Vec<Arc<Stop>> {
     records.iter().map(|record| record.stop().clone()).collect()
 }
 
-/// Tells the enclosing work the awareness of the spawned work for which it has waited.
-pub(crate) fn note_spawned_call(awareness: Awareness) {
-    EnclosingWork::current().innermost_stops().iter().for_each(|stop| stop.note_nested_call(awareness));
+/// Tells the enclosing work that the spawned work for which it has waited has stopped at a request.
+pub(crate) fn note_stopped_spawned_call() {
+    EnclosingWork::current().innermost_stops().iter().for_each(|stop| stop.note_stopped_call());
 }

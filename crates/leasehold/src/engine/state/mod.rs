@@ -47,7 +47,7 @@ pub(super) use request_limits::{InFlight, RequestKind, RequestLimits};
 pub(super) use sighting::Sighting;
 pub(crate) use spec::Spec;
 pub(super) use stop::NestedStops;
-pub(crate) use stop::{Awareness, Stop};
+pub(crate) use stop::Stop;
 pub(super) use table::{Due, Hold, Table};
 pub(super) use tracked::TRACKING_DELAY;
 pub(crate) use usage::IfAbandoned;

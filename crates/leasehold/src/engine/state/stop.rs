@@ -26,30 +26,13 @@ pub(crate) struct Stop {
 }
 
 #[derive(Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 struct State {
     is_checked: bool,
-    /// The work has taken a token, whose use the client cannot observe.
-    has_token: bool,
-    /// A nested call has taken a token, which a request has then cancelled.
-    has_nested_token: bool,
     /// The work itself has seen a request, and not only one of its nested calls.
     is_seen: bool,
     /// How often the work or a nested call has seen a request. Calls that re-enter the hold share this value.
     sightings: u64,
     nested: Vec<Weak<[Arc<Stop>]>>,
-}
-
-/// How likely it is that work has returned early because of a request.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Awareness {
-    /// There is no request, or the work has not learnt of it.
-    Unaware,
-    /// A request has cancelled a token that a nested call has taken. That call reports an error even if it has finished.
-    HasNestedToken,
-    /// A request has cancelled a token that the work has taken.
-    HasToken,
-    Seen,
 }
 
 /// Requests.
@@ -139,24 +122,10 @@ impl Stop {
         is_requested.then(|| self.operator_reason().unwrap_or(CLOSING))
     }
 
-    /// Returns a token for the user's code, which may cancel it without effect on the others.
-    pub(crate) fn take_token(&self) -> CancellationToken {
-        let mut state = self.state.lock();
-        state.is_checked = true;
-        state.has_token = true;
-        drop(state);
-        self.token.child_token()
-    }
-
-    /// Records the awareness of a nested call that has ended. If this hold has a request too, its work shares that.
-    pub(crate) fn note_nested_call(&self, awareness: Awareness) {
-        if !self.is_requested() {
-            return;
-        }
-        match awareness {
-            Awareness::Unaware => {}
-            Awareness::HasNestedToken | Awareness::HasToken => self.state.lock().has_nested_token = true,
-            Awareness::Seen => self.state.lock().sightings += 1,
+    /// Records that a nested call has stopped at a request. If this hold has a request too, its work has stopped as well.
+    pub(crate) fn note_stopped_call(&self) {
+        if self.is_requested() {
+            self.state.lock().sightings += 1;
         }
     }
 
@@ -166,26 +135,10 @@ impl Stop {
 
     /// Returns `true` if the work itself knows of a request. The calls that it starts from then on save its checkpoint.
     pub(crate) fn is_winding_down(&self) -> bool {
-        let is_requested = self.is_requested();
-        let state = self.state.lock();
-        state.is_seen || (state.has_token && is_requested)
+        self.state.lock().is_seen
     }
 
     pub(crate) fn sightings(&self) -> u64 {
         self.state.lock().sightings
-    }
-
-    /// Returns the awareness of work that began when the hold had `earlier_sightings`.
-    pub(crate) fn awareness(&self, earlier_sightings: u64) -> Awareness {
-        let State { has_token, has_nested_token, sightings, .. } = *self.state.lock();
-        if sightings > earlier_sightings {
-            Awareness::Seen
-        } else if has_token && self.is_requested() {
-            Awareness::HasToken
-        } else if has_nested_token {
-            Awareness::HasNestedToken
-        } else {
-            Awareness::Unaware
-        }
     }
 }
