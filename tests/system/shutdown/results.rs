@@ -1,7 +1,7 @@
 //! Which work counts as stopped, and which error reports that.
 
 use leasehold::memory::Store;
-use leasehold::{ErrorKind, Held, Once};
+use leasehold::{Error, ErrorKind, Held, Once};
 use tokio::time::sleep;
 
 use super::{SECOND, ask, check_later, close_during, outcome, today};
@@ -84,4 +84,26 @@ async fn an_operators_reason_is_not_mistaken_for_closing() {
         held.stop_requested().await
     };
     assert_eq!(outcome(lock.run(work).await), Err(ErrorKind::Stopped));
+}
+
+#[tokio::test(start_paused = true)]
+async fn stopped_work_has_not_finished_although_its_lock_is_lost_at_the_release() {
+    let store = Store::new();
+    let lock = store.client().lock("a").unwrap();
+    let work = async |held: Held| {
+        ask(&store.client(), "a").await;
+        assert!(held.is_stop_requested());
+        assert!(store.delete("a"));
+    };
+    let error = lock.run(work).await.unwrap().into_output().unwrap_err();
+    assert_eq!((error.kind(), error.is_work_finished()), (ErrorKind::Lost, false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_attempt_that_closing_has_stopped_has_not_finished() {
+    let client = Store::new().client();
+    let lock = client.lock("a").unwrap();
+    let work = async |held| Ok::<_, Error>(check_later(held).await);
+    let error = close_during(&client, lock.once(&today(), work)).await.unwrap().into_result().unwrap_err();
+    assert_eq!((error.kind(), error.is_work_finished()), (ErrorKind::Closed, false));
 }

@@ -8,7 +8,9 @@ use super::fixed_slot::SlotId;
 use crate::base::{Outcome, ServerTime};
 use crate::types::busy::ClientHolder;
 use crate::types::done::check_release;
-use crate::types::error::{Error, ErrorKind};
+use crate::types::error::Error;
+#[cfg(doc)]
+use crate::types::error::ErrorKind;
 
 /// The result of [`Lock::once`](crate::Lock::once), which has an example.
 #[derive(Debug)]
@@ -34,10 +36,7 @@ impl<T, E: From<Error>> Once<T, E> {
     pub fn into_result(self) -> Result<Option<T>, E> {
         match self {
             Self::Ran(Ran { output, record, release, lock }) => {
-                // Work that was asked to stop may have returned early.
-                record.map_err(|error| {
-                    if error.kind() == ErrorKind::Stopped { error } else { error.after_finished_work() }
-                })?;
+                record?;
                 check_release(release, &lock)?;
                 Ok(Some(output))
             }

@@ -214,7 +214,9 @@ pub(crate) fn into_once<T, E>(result: WorkResult<T, E>, finished: Finished) -> R
         Ok(Ok(output)) => {
             let record = match end {
                 RunEnd::Stopped(request) => Err(request.with_lock(&lock)),
-                _ => record.and_then(|success| success.ok_or_else(|| still_open(&lock))),
+                _ => record
+                    .and_then(|success| success.ok_or_else(|| still_open(&lock)))
+                    .map_err(Error::after_finished_work),
             };
             Ok(Once::Ran(Ran { output, record, release, lock }))
         }

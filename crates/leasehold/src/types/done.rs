@@ -46,18 +46,18 @@ impl<T> Done<T> {
     /// # Errors
     ///
     /// [`ErrorKind::Lost`] if the work may have overlapped with another holder's, and the error
-    /// of the release if the server refused it. The work has run to its end in both cases, which
-    /// [`Error::is_work_finished`] reports. An
+    /// of the release if the server refused it. Unless the work was stopped, it has run to its end in both cases,
+    /// which [`Error::is_work_finished`] reports. An
     /// [unknown](Outcome::Unknown) outcome is not an error, because the work finished within its lease.
     ///
     /// Otherwise, if the work [was stopped](Self::is_stopped), [`ErrorKind::Stopped`] after another client's request, and
     /// [`ErrorKind::Closed`] if only the closing client has asked.
     pub fn into_output(self) -> Result<T, Error> {
-        check_release(self.release, &self.lock)?;
-        match self.stopped {
-            Some(error) => Err(error.with_lock(&self.lock)),
-            None => Ok(self.output),
-        }
+        let Some(request) = self.stopped else {
+            return check_release(self.release, &self.lock).map(|()| self.output);
+        };
+        let failed_release = self.release.and_then(Outcome::into_result).err();
+        Err(failed_release.unwrap_or(request).with_lock(&self.lock))
     }
 }
 

@@ -246,7 +246,7 @@ impl Error {
     /// such as the release. With [`ErrorKind::Lost`], the work may have overlapped with another holder's.
     ///
     /// The work's effects have happened, so do not report it as failed or run it again. If it is `false`, the work may have
-    /// been dropped at any await.
+    /// been dropped at any await, or have returned early at a [request to stop](crate::Held::stop_requested).
     ///
     /// An error that enclosing work passes on from a nested call still describes the nested work. If you nest locks, also
     /// compare the [name](Self::lock).
