@@ -199,3 +199,28 @@ async fn a_watch_in_work_ends_only_after_the_hold() {
     close_during(&client, client.lock("a").unwrap().run(work)).await.unwrap_err();
     assert_eq!(state.get().unwrap().1.get(), Some(&false));
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_release_after_dropped_work_is_delayed_only_until_four_fifths_of_the_limit() {
+    let ms = Duration::from_millis;
+    for (dropped_after, released_after) in [(1_000, 2_000), (3_100, 3_200), (3_500, 3_500)] {
+        let store = Store::new();
+        let client = store.client();
+        let inner = client.lock("inner").unwrap();
+        let work = async move |_| {
+            let guard = inner.acquire().await.unwrap();
+            timeout(SECOND + ms(dropped_after), guard.run(|_| pending::<()>())).await.unwrap_err();
+        };
+        let close = async {
+            sleep(SECOND).await;
+            let start = Instant::now();
+            client.close_within(SECOND * 4).await;
+            start.elapsed()
+        };
+        let outer = client.lock("outer").unwrap();
+        let (result, closed_after) = tokio::join!(Box::pin(outer.run_spawned(work)), Box::pin(close));
+        assert_eq!(outcome(result), Ok(()));
+        assert!(store.holds("inner").is_empty(), "dropped after {dropped_after} ms");
+        assert_eq!(closed_after.as_millis() / 100, ms(released_after).as_millis() / 100);
+    }
+}

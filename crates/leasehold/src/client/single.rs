@@ -148,6 +148,8 @@ impl Client {
     /// A lock is never released while its work is executing or it has a guard, and the client renews it until then.
     /// **Release your own guards before this call,** or it waits for them until the limit.
     ///
+    /// The release after [dropped work](Lock::run#cancel-safety) is delayed only until 4/5 of `within`.
+    ///
     /// At the limit, the locks of unfinished work are left to expire. A guard without work still releases its lock when it is
     /// dropped. The client keeps its connections until then, but at most until that lease ends.
     ///

@@ -1,6 +1,7 @@
 //! Closes a client. This module decides when each phase begins, and `state/lifecycle` what it means for the work.
 
-use std::future::poll_fn;
+use std::convert::Infallible;
+use std::future::{pending, poll_fn};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,15 +46,33 @@ async fn close_in_runtime(driver: &Arc<Driver>, within: Duration) {
         let _ = timeout(within, context.calls.wait()).await;
         return;
     }
-    if timeout(within, run_phases(driver, within)).await.is_err() && driver.mark_timed_out() {
+    let closing = async {
+        tokio::select! {
+            biased;
+            () = run_phases(driver, within) => {}
+            never = end_delays_after(context, start_of_last_phase(within)) => match never {},
+        }
+    };
+    if timeout(within, closing).await.is_err() && driver.mark_timed_out() {
         end_at_limit(driver, within).await;
     }
+}
+
+fn start_of_last_phase(within: Duration) -> Duration {
+    within / 5 * 4
+}
+
+/// Ends the delays of the releases after dropped work, because the locks would stay taken if they outlasted the limit.
+async fn end_delays_after(context: &Context, time: Duration) -> Infallible {
+    sleep(time).await;
+    context.delays_ended.cancel();
+    pending().await
 }
 
 async fn run_phases(driver: &Driver, within: Duration) {
     let context = &driver.context;
     let mut stopping = pin!(sleep(within / 2));
-    let closed = pin!(sleep(within / 5 * 4));
+    let closed = pin!(sleep(start_of_last_phase(within)));
 
     let waiters = cancel_waits(context, Lifecycle::Draining);
     debug!(waiters, "closing");

@@ -49,6 +49,8 @@ pub(crate) struct Context {
     pub(super) closing_since: OnceLock<Moment>,
     /// Cancelled when `close` is called.
     pub(super) closing: CancellationToken,
+    /// Cancelled when closing has so little time left that no release may be delayed.
+    pub(super) delays_ended: CancellationToken,
     /// Part of every owner ID, by which the client recognizes its own owners in replies and push messages.
     pub(crate) client_id: Uuid,
     pub(super) rng: Rng,
@@ -120,6 +122,7 @@ impl Context {
             calls: TaskTracker::new(),
             closing_since: OnceLock::new(),
             closing: CancellationToken::new(),
+            delays_ended: CancellationToken::new(),
             client_id,
             // The random numbers only add jitter to delays. Half of the client's UUID gives each client its own seed.
             rng: Rng::new(client_id.as_u64_pair().1),

@@ -54,6 +54,7 @@ pub(crate) async fn run(
                 Some(Next::Done) | None => {}
             },
             () = context.clock.sleep_until(next_delayed), if next_delayed != Moment::NEVER => unsent.end_delay(),
+            () = context.delays_ended.cancelled(), if next_delayed != Moment::NEVER => unsent.end_delay(),
             Some(job) = jobs.recv() => unsent.push(context, ActiveJob::new(context, job)),
             () = stop.cancelled(), if !stopping => {
                 // Delegates outlive their calls, and their releases must be queued before the channel closes.
