@@ -125,11 +125,12 @@ pub(crate) const ADAPTATIONS: &[Adaptation] = &[
             SCHEDULE,
             CLOSE,
             ("0..100", r#"0..crate::setting("PAGES").parse::<u32>().unwrap()"#),
-            (r#"println!("writing page"#, REPORT),
+            (r#"println!("writing page"#, "crate::work_on_page(attempt.slot()).await?; $"),
             // A test controls either the leader or the job.
             (
                 r#"println!("sending the outbox"#,
-                r#"if crate::setting("PAGES") == "0" { crate::work("outbox").await?; } $"#,
+                r#"if crate::is_set("OUTBOX_ENDS") { break; }
+                   if crate::setting("PAGES") == "0" { crate::work("outbox").await?; } $"#,
             ),
         ],
     },

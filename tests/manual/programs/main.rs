@@ -31,6 +31,10 @@ fn setting(name: &str) -> String {
     std::env::var(name).unwrap_or_else(|_| panic!("the test has not set {name}"))
 }
 
+fn is_set(name: &str) -> bool {
+    std::env::var_os(name).is_some()
+}
+
 /// Returns the test's schedule. It takes the page's, so that the program still fails if that is invalid.
 fn schedule(_: &Schedule) -> Schedule {
     Schedule::new(&setting("SCHEDULE"), "UTC").unwrap()
@@ -80,6 +84,15 @@ async fn write_slowly(path: String, content: String) -> io::Result<()> {
         std::fs::write(format!("written-{content}"), "")
     };
     tokio::spawn(write).await?
+}
+
+/// Like [`work`]. If the test asks for that, it blocks a thread of `spawn_blocking`, as a computation does.
+async fn work_on_page(subject: String) -> io::Result<()> {
+    if !is_set("PAGES_BLOCK") {
+        return work(&subject).await;
+    }
+    let runtime = tokio::runtime::Handle::current();
+    tokio::task::spawn_blocking(move || runtime.block_on(work(&subject))).await?
 }
 
 /// Reports to the test that the user's work has started, and follows its instruction. `tests/work.rs` is the other side.

@@ -126,3 +126,24 @@ async fn the_service_exits_with_the_error_of_a_loop() {
     let output = setup.run(Program::Shutdown).await.unwrap_err();
     assert!(output.contains("Denied") && (output.contains(JOB) || output.contains(OUTBOX)), "{output}");
 }
+
+#[tokio::test]
+async fn the_service_fails_if_a_loop_ends_by_itself() {
+    let mut setup = setup_for_leaders().await;
+    setup.set("OUTBOX_ENDS", "1");
+    let output = setup.run(Program::Shutdown).await.unwrap_err();
+    assert!(output.contains("a loop has ended"), "{output}");
+}
+
+#[tokio::test]
+async fn a_service_with_one_worker_thread_replies_while_its_job_blocks_in_spawn_blocking() {
+    let mut setup = Setup::new().await;
+    setup.set("PAGES", "1");
+    setup.set("PAGES_BLOCK", "1");
+    let mut night = Night::start_in(setup, Program::Shutdown).await;
+    let attempt = night.attempt().await;
+    let running = night.take_instance_of(&attempt);
+    assert_eq!(running.status_of("GET /").await, 200);
+    attempt.succeed().await;
+    night.assert_succeeded_once().await;
+}

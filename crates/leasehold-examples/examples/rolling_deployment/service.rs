@@ -50,7 +50,10 @@ pub(crate) async fn main(name: &str) -> Result<(), Box<dyn Error>> {
     stop.cancel();
     let _ = timeout(Duration::from_secs(5), server).await; // a stream may never end
     client.close_within(Duration::from_secs(20)).await;
-    ended.transpose()?.transpose()?;
+    if let Some(result) = ended {
+        result??;
+        return Err("a loop has ended before the shutdown".into());
+    }
     Ok(())
 }
 
