@@ -40,13 +40,13 @@ async fn terminate(mut child: Child) -> Output {
 
 #[tokio::test]
 async fn a_signal_ends_the_retries_and_keeps_the_result_of_the_job() {
-    let server = Server::start().await;
-    let cases = [("plain", &[][..]), ("slot", &["--once-per=366d"])];
-    let check = async |name: String, options: &[&str], hangs: bool| {
+    let check = async |options: &[&str], is_behind_proxy: bool| {
+        let server = Server::dedicated().await;
         let relay = Relay::to(&server);
-        let run = start(&relay, leasehold(&server, &["run", &name, "--summary-fd=1"]).args(options)).await;
-        if hangs {
-            relay.pause(Direction::Both);
+        let run = start(&relay, leasehold(&server, &["run", "a", "--summary-fd=1"]).args(options)).await;
+        if is_behind_proxy {
+            // The relay accepts each connection, and then closes it.
+            server.kill().await;
         } else {
             cut_off(&relay);
         }
@@ -55,8 +55,8 @@ async fn a_signal_ends_the_retries_and_keeps_the_result_of_the_job() {
         assert!(output.err.contains("may stay taken") && !output.err.contains("lost"), "{output:?}");
         assert_eq!(output.err.contains("cannot record why"), !options.is_empty(), "{output:?}");
     };
-    let runs = cases
-        .map(|(name, options)| [false, true].map(|hangs| check(format!("{name}-{hangs}"), options, hangs)));
+    let runs =
+        [&[][..], &["--once-per=366d"]].map(|options| [false, true].map(|proxy| check(options, proxy)));
     join_all(runs.into_iter().flatten()).await;
 }
 

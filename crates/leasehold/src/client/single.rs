@@ -153,9 +153,12 @@ impl Client {
     /// At the limit, the locks of unfinished work are left to expire. A guard without work still releases its lock when it is
     /// dropped. The client keeps its connections until then, but at most until that lease ends.
     ///
-    /// If a server does not reply for 2 s, and the client knows of no replica, it stops waiting for that server. Its locks
-    /// then stay taken until their leases expire. Only the record of a job's success is retried until 4/5 of `within`. With a
-    /// replica, releases are retried until the limit.
+    /// The client stops waiting for a server that has had no connection for 2 s, because new ones have failed before any reply.
+    /// Its locks then stay taken until their leases expire. The client keeps waiting in these cases:
+    ///
+    /// - The server is only silent, or the client knows of a replica. Releases are then retried until the limit.
+    /// - A scheduled or spawned run has yet to be asked to stop.
+    /// - The result of a job is not recorded. That request is retried until 4/5 of `within`.
     ///
     /// Only the task that polls a future can drop its work. If you keep such a future and no longer poll it, as after
     /// `select!` on `&mut future`, drop it before this call. Do not call this from work under a lock, because it would

@@ -76,10 +76,8 @@ async fn run_phases(driver: &Driver, within: Duration) {
 
     let waiters = cancel_waits(context, Lifecycle::Draining);
     debug!(waiters, "closing");
-    if context.closing_since.set(context.now()).is_ok() {
-        let pings = dead_server::keep_pinging(context.backend.clone(), context.settings.command_timeout);
-        driver.spawn_until_stopped(pings);
-    }
+    context.closing_since.get_or_init(|| context.now());
+    context.backend.hurry_reconnects();
     context.closing.cancel();
     let records = context.table().held_records();
     for record in records {

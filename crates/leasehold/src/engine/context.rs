@@ -1,6 +1,6 @@
 //! The settings and state that a client's handles and tasks share.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -45,6 +45,8 @@ pub(crate) struct Context {
     pub(crate) releases: Arc<PendingReleases>,
     /// Counts the calls that run work, for which `close` waits.
     pub(crate) calls: TaskTracker,
+    /// The number of those calls whose work closing does not ask to stop at once.
+    pub(super) calls_asked_later: AtomicUsize,
     /// When `close` was first called.
     pub(super) closing_since: OnceLock<Moment>,
     /// Cancelled when `close` is called.
@@ -120,6 +122,7 @@ impl Context {
             clock,
             releases,
             calls: TaskTracker::new(),
+            calls_asked_later: AtomicUsize::new(0),
             closing_since: OnceLock::new(),
             closing: CancellationToken::new(),
             delays_ended: CancellationToken::new(),

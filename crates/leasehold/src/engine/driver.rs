@@ -112,14 +112,6 @@ impl Driver {
         self.background.spawn(leader_value::run(self.context.clone(), record, value, interval));
     }
 
-    /// Starts a task that is dropped when the other tasks are asked to end.
-    pub(super) fn spawn_until_stopped(&self, task: impl Future<Output = ()> + Send + 'static) {
-        let stop = self.stop.clone();
-        self.background.spawn(async move {
-            stop.run_until_cancelled(task).await;
-        });
-    }
-
     pub(super) fn has_timed_out(&self) -> bool {
         self.has_timed_out.load(Ordering::Relaxed)
     }

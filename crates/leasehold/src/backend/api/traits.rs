@@ -117,13 +117,12 @@ pub(crate) trait Backend: Send + Sync + 'static {
         self.ready(keys, timeout)
     }
 
-    /// Returns for how long the lock's server has not replied, if it has no responsive connection. Returns `None` if the
-    /// client knows of a replica that could replace it, or if the backend is closed.
+    /// Returns for how long the lock's server has had no connection, and has accepted none. Returns `None` if the client
+    /// knows of a replica that could replace it, or if the backend is closed.
     fn downtime(&self, keys: &Keys) -> Option<Duration>;
 
-    /// Sends a `PING` to each server, so that a silent one stalls its connection. A server without a connection gets its
-    /// next connection attempt at once.
-    async fn ping(&self, _timeout: Timeout) {}
+    /// Shortens the delays between attempts to connect to a server that is down, because the client is closing.
+    fn hurry_reconnects(&self) {}
 
     /// Counts one request against the window of the lock's server, and returns `true`, if the window has room. The
     /// current task must then send its request at once. The default suits a backend that cannot be overloaded.

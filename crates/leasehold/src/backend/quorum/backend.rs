@@ -236,8 +236,8 @@ impl Backend for Quorum {
         downtimes[self.state.majority - 1]
     }
 
-    async fn ping(&self, timeout: Timeout) {
-        join_all(self.backends(self.state.all()).map(|backend| backend.ping(timeout))).await;
+    fn hurry_reconnects(&self) {
+        self.backends(self.state.all()).for_each(|backend| backend.hurry_reconnects());
     }
 
     fn try_admit(&self, keys: &Keys, priority: Priority) -> bool {

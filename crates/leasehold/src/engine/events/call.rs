@@ -1,6 +1,7 @@
 //! A call that runs work, as closing and requests to stop see it.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
 
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
@@ -96,6 +97,9 @@ impl RunningCall {
         enclosing.enter_call(work.clone(), stops_of(&records));
 
         work.begin_call();
+        if work.is_asked_later() {
+            context.calls_asked_later.fetch_add(1, SeqCst);
+        }
         let hold = |record: Arc<Record>| {
             record.usage().begin_call(work.clone());
             CallHold { earlier_sightings: record.stop().sightings(), record }
@@ -159,6 +163,9 @@ impl Drop for RunningCall {
             self.outer_stops.iter().for_each(|outer| outer.note_stopped_call());
         }
         self.work.end_call();
+        if self.work.is_asked_later() {
+            self.context.calls_asked_later.fetch_sub(1, SeqCst);
+        }
         for hold in &self.holds {
             work::end_call(&self.context, &hold.record, &self.work);
         }

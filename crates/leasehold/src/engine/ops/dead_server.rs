@@ -1,17 +1,18 @@
 //! Limits how long a server that is down delays the closing of a client.
 //!
-//! A server counts as *down* while the client has no responsive connection to it and knows of no replica. With a replica, a
-//! failover preserves the locks, so their releases are worth the whole limit of closing.
+//! A server counts as *down* while the client has no connection to it, cannot open one, and knows of no replica. With a replica, a
+//! failover preserves the locks, so their releases are worth the whole limit of closing. So are those for a silent server, which
+//! may only be stalled.
 
-use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
-use futures_util::{StreamExt as _, stream};
 use tokio::time::sleep;
 
-use crate::backend::api::{Backend, BackendError, Timeout};
+use crate::backend::api::BackendError;
 use crate::base::Keys;
 use crate::engine::context::Context;
+use crate::engine::state::Lifecycle;
 
 /// How long a closing client waits for a server that is down. All requests to that server share this time.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -19,22 +20,16 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// How often a closing client looks at a server's connection while it has something to send.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-const PING_INTERVAL: Duration = Duration::from_millis(200);
-
-/// Pings the servers for as long as it is polled.
-///
-/// A server's downtime counts from its last reply, which must therefore be recent. The pings also reveal a silent server to
-/// work that only waits.
-pub(crate) async fn keep_pinging(backend: Arc<dyn Backend>, command_timeout: Duration) {
-    // A late reply shows that the server is only saturated.
-    let timeout = Timeout { overdue_after: command_timeout, grace: PATIENCE };
-    stream::repeat(PING_INTERVAL).then(sleep).for_each_concurrent(None, |()| backend.ping(timeout)).await;
-}
-
-/// Returns how much longer the client waits for a server that has been down for `downtime`, or `None` if it is not closing.
+/// Returns how much longer the client waits for a server that has been down for `downtime`, or `None` if there is no such limit.
 pub(crate) fn patience_left(context: &Context, downtime: Duration) -> Option<Duration> {
     let closing_for = context.now().since(*context.closing_since.get()?);
-    Some(PATIENCE.saturating_sub(downtime.min(closing_for)))
+    (!has_unasked_work(context)).then(|| PATIENCE.saturating_sub(downtime.min(closing_for)))
+}
+
+/// Returns `true` while work is running that closing has yet to ask to stop. It must not fail because of closing, which waits for
+/// it anyway.
+fn has_unasked_work(context: &Context) -> bool {
+    context.calls_asked_later.load(SeqCst) > 0 && context.table().lifecycle < Lifecycle::Stopping
 }
 
 /// Fails if the client is closing, and has given up on the server of `keys`.

@@ -89,13 +89,15 @@ impl Work {
             }
     }
 
+    /// Returns `true` if closing lets the work run for a while before it asks it to stop.
+    pub(crate) fn is_asked_later(&self) -> bool {
+        // An earlier request would cut short a request handler, or restart a job that is about to finish.
+        matches!(self.kind, WorkKind::Scheduled | WorkKind::Spawned)
+    }
+
     /// Asks the work to stop, if that is due in the phase `lifecycle`. This wakes its tasks, so no mutex may be locked.
     pub(crate) fn ask_to_stop_in(&self, lifecycle: Lifecycle) {
-        let due_from = match self.kind {
-            WorkKind::Async | WorkKind::Blocking | WorkKind::Leader => Lifecycle::Draining,
-            // An earlier request would cut short a request handler, or restart a job that is about to finish.
-            WorkKind::Scheduled | WorkKind::Spawned => Lifecycle::Stopping,
-        };
+        let due_from = if self.is_asked_later() { Lifecycle::Stopping } else { Lifecycle::Draining };
         if lifecycle >= due_from && self.continues_in(lifecycle) {
             self.stops.iter().for_each(|stop| stop.request_for_closing());
         }

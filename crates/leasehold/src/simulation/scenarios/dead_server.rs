@@ -17,6 +17,7 @@ const LIMIT: Duration = Duration::from_secs(20);
 
 const AT_ONCE: RangeInclusive<Duration> = Duration::ZERO..=ms(100);
 const ABOUT_TWO_SECONDS: RangeInclusive<Duration> = ms(1_900)..=ms(2_300);
+const WHOLE_LIMIT: RangeInclusive<Duration> = LIMIT..=LIMIT.saturating_add(ms(100));
 
 /// The time that an unanswered request takes to reveal a silent server, and that its connection may take to close.
 const ONE_TIMEOUT: RangeInclusive<Duration> = Duration::ZERO..=ms(1_600);
@@ -159,19 +160,28 @@ async fn assert_closes_in(scene: &Scene, peer: &Peer, expected: RangeInclusive<D
     assert_eq!(peer.process.task_count(), 0, "{case}");
 }
 
-/// Closes a service during each kind of outage of its only server.
+/// Closes a service during an outage of its only server.
+fn close_during(outage: Outage, activity: Activity, expected: RangeInclusive<Duration>) {
+    Scene::run(Layout::Standalone, async |scene| {
+        let peer = activity.start(&scene).await;
+        outage.begin(&scene, [0]).await;
+        assert_closes_in(&scene, &peer, expected.clone(), &format!("{activity:?} {outage:?}")).await;
+    });
+}
+
 fn close_during_outages(activity: Activity, expected: fn(Outage) -> RangeInclusive<Duration>) {
     for outage in Outage::ALL {
-        Scene::run(Layout::Standalone, async |scene| {
-            let peer = activity.start(&scene).await;
-            outage.begin(&scene, [0]).await;
-            assert_closes_in(&scene, &peer, expected(outage), &format!("{activity:?} {outage:?}")).await;
-        });
+        close_during(outage, activity, expected(outage));
     }
 }
 
 fn time_of_standby(outage: Outage) -> RangeInclusive<Duration> {
     if outage == Outage::Killed { AT_ONCE } else { ONE_TIMEOUT }
+}
+
+/// Only a closed connection shows that a server is down.
+fn time_with_release(outage: Outage) -> RangeInclusive<Duration> {
+    if outage == Outage::Killed { ABOUT_TWO_SECONDS } else { WHOLE_LIMIT }
 }
 
 #[test]
@@ -183,28 +193,28 @@ fn a_standby_does_not_wait_for_a_dead_server() {
 #[test]
 fn work_that_stops_waits_two_seconds_for_a_dead_server() {
     for activity in [Activity::Leader, Activity::Run, Activity::Once] {
-        close_during_outages(activity, |_| ABOUT_TWO_SECONDS);
+        close_during_outages(activity, time_with_release);
     }
 }
 
 #[test]
 fn a_nested_wait_ends_after_two_seconds_without_a_server() {
-    close_during_outages(Activity::NestedWait, |_| ABOUT_TWO_SECONDS);
+    close_during(Outage::Killed, Activity::NestedWait, ABOUT_TWO_SECONDS);
 }
 
 #[test]
 fn a_fenced_write_in_work_waits_two_seconds_for_a_dead_server() {
-    close_during_outages(Activity::FencedWrite, |_| ABOUT_TWO_SECONDS);
+    close_during(Outage::Killed, Activity::FencedWrite, ABOUT_TWO_SECONDS);
 }
 
 #[test]
 fn the_record_of_a_hand_over_waits_for_a_dead_server_until_four_fifths_of_the_limit() {
-    close_during_outages(Activity::ScheduledRun, |_| SECOND * 16..=SECOND * 17);
+    close_during(Outage::Killed, Activity::ScheduledRun, SECOND * 16..=SECOND * 17);
 }
 
 #[test]
 fn the_record_of_a_success_waits_for_a_dead_server_until_four_fifths_of_the_limit() {
-    close_during_outages(Activity::Success, |_| SECOND * 16..=SECOND * 17);
+    close_during(Outage::Killed, Activity::Success, SECOND * 16..=SECOND * 17);
     Scene::run(Layout::Standalone, async |mut scene| {
         let peer = Activity::Success.start(&scene).await;
         let restart = scene.deployment.restart(0, SECOND * 14, true);
@@ -229,15 +239,61 @@ fn a_server_that_returns_within_two_seconds_gets_the_releases() {
             scene.assert_clean(&["a"]);
         });
     }
-    Scene::run(Layout::Standalone, async |scene| {
-        let peer = Activity::Once.start(&scene).await;
-        Outage::Frozen.begin(&scene, [0]).await;
-        let thaw = async {
-            sleep(ms(1_900)).await;
-            scene.world.network().machines[0].is_frozen = false;
-        };
-        tokio::join!(biased; thaw, peer.any.close_within(LIMIT));
+}
+
+#[test]
+fn a_stalled_server_gets_the_releases() {
+    for stall in [SECOND * 3, SECOND * 12] {
+        Scene::run(Layout::Standalone, async |scene| {
+            let peer = Activity::Once.start(&scene).await;
+            Outage::Frozen.begin(&scene, [0]).await;
+            let thaw = async {
+                sleep(stall).await;
+                scene.world.network().machines[0].is_frozen = false;
+            };
+            tokio::join!(biased; thaw, peer.any.close_within(LIMIT));
+            scene.assert_clean(&["a"]);
+        });
+    }
+}
+
+#[test]
+fn a_slow_handshake_is_a_sign_of_life() {
+    Scene::run(Layout::Standalone, async |mut scene| {
+        let peer = Activity::Run.start(&scene).await;
+        scene.deployment.restart(0, ms(10), true).await;
+        scene.world.network().distances.push((peer.process.host, ms(600)));
+        assert_closes_in(&scene, &peer, SECOND * 2..=LIMIT / 2, "reconnecting").await;
         scene.assert_clean(&["a"]);
+    });
+}
+
+#[test]
+fn a_host_that_vanishes_after_its_server_has_ended_delays_closing_by_two_seconds() {
+    Scene::run(Layout::Standalone, async |scene| {
+        let peer = Activity::Run.start(&scene).await;
+        Outage::Killed.begin(&scene, [0]).await;
+        Outage::Silent.begin(&scene, [0]).await;
+        assert_closes_in(&scene, &peer, ABOUT_TWO_SECONDS, "vanished").await;
+    });
+}
+
+#[test]
+fn work_that_has_not_been_asked_to_stop_outlasts_an_outage() {
+    Scene::run(Layout::Standalone, async |mut scene| {
+        let peer = connect(&scene, "service").await;
+        let (outer, nested) = (peer.client().lock("a").unwrap(), peer.client().lock("b").unwrap());
+        let work = async move |_| {
+            sleep(SECOND).await;
+            nested.run(async |_| ()).await?.into_output()
+        };
+        let outage = async {
+            sleep(ms(500)).await;
+            tokio::join!(biased; scene.deployment.restart(0, SECOND * 4, true), peer.any.close_within(LIMIT));
+        };
+        let (done, ()) = tokio::join!(biased; Box::pin(outer.run_spawned(work)), Box::pin(outage));
+        done.unwrap().into_result().unwrap();
+        scene.assert_clean(&["a", "b"]);
     });
 }
 
@@ -320,7 +376,7 @@ fn with_a_replica_a_release_keeps_the_limit_but_a_standby_does_not_wait() {
     for layout in [Layout::Sentinel, Layout::Cluster] {
         for outage in Outage::ALL {
             for (activity, expected) in
-                [(Activity::Leader, LIMIT..=LIMIT + ms(100)), (Activity::Standby, time_of_standby(outage))]
+                [(Activity::Leader, WHOLE_LIMIT), (Activity::Standby, time_of_standby(outage))]
             {
                 Scene::run(layout, async |scene| {
                     let peer = activity.start(&scene).await;
@@ -344,7 +400,10 @@ fn dead_servers_of_a_quorum_delay_closing_by_about_two_seconds() {
                     let peer = activity.start(&scene).await;
                     outage.begin(&scene, dead.clone()).await;
                     let case = format!("quorum {dead:?} {activity:?} {outage:?}");
-                    assert_closes_in(&scene, &peer, Duration::ZERO..=ms(2_700), &case).await;
+                    let waits_for_majority =
+                        dead.len() > 1 && activity == Activity::Run && outage != Outage::Killed;
+                    let expected = if waits_for_majority { WHOLE_LIMIT } else { Duration::ZERO..=ms(2_700) };
+                    assert_closes_in(&scene, &peer, expected, &case).await;
                     let is_held_by = |machine| {
                         let has_key =
                             |server: &mut leasehold_model::Server| server.entries().contains_key(&b"a"[..]);

@@ -56,8 +56,6 @@ pub(crate) struct Links {
     answered_at: AtomicU64,
     /// Notified at every sign that the server may have been replaced.
     trouble: Arc<Notify>,
-    /// Notified to end the delay before the next connection attempt.
-    hurried: Notify,
     clock: Clock,
 }
 
@@ -91,7 +89,6 @@ impl Links {
             latest_delay: AtomicU64::new(0),
             answered_at: AtomicU64::new(0),
             trouble,
-            hurried: Notify::new(),
         }
     }
 
@@ -240,15 +237,6 @@ impl Links {
         drop(state);
         self.trouble.notify_one();
         self.changed.notify_waiters();
-    }
-
-    /// Ends the current delay between two connection attempts, if there is one.
-    pub(crate) fn hurry(&self) {
-        self.hurried.notify_waiters();
-    }
-
-    pub(crate) async fn until_hurried(&self) {
-        self.hurried.notified().await;
     }
 
     pub(crate) fn forget_failure(&self) {

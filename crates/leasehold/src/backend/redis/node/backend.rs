@@ -131,11 +131,15 @@ impl RedisNode {
         self.state.links.pick(Link::Background).is_some()
     }
 
-    /// Returns for how long the server has not replied, if it has no responsive connection and the node is not closed.
-    pub(crate) fn unresponsive_for(&self) -> Option<Duration> {
-        let NodeState { links, clock, closed, .. } = &*self.state;
-        (!self.is_usable() && !closed.is_cancelled())
-            .then(|| clock.now().since(links.next_reply_due().unwrap_or_default()))
+    /// Returns for how long the server has been [down](super::downtime), unless the node is closed.
+    pub(crate) fn down_for(&self) -> Option<Duration> {
+        let NodeState { links, clock, closed, downtime, .. } = &*self.state;
+        // The foreground link can seem open after the server has gone, because its runtime may be idle.
+        let is_connected = links.is_open(Link::Background) || self.is_usable();
+        downtime
+            .since()
+            .filter(|_| !is_connected && !closed.is_cancelled())
+            .map(|since| clock.now().since(since))
     }
 
     /// See [`ShardStatus::replicas`].
@@ -385,14 +389,11 @@ impl Backend for RedisNode {
     }
 
     fn downtime(&self, _: &Keys) -> Option<Duration> {
-        self.unresponsive_for()
+        self.down_for()
     }
 
-    async fn ping(&self, timeout: Timeout) {
-        let state = &*self.state;
-        let Some(session) = state.links.pick(Link::Background) else { return state.links.hurry() };
-        let timeout = Timeout { overdue_after: state.adapt(timeout.overdue_after), ..timeout };
-        let _ = state.links.send(&session, "PING", Vec::new(), timeout).await;
+    fn hurry_reconnects(&self) {
+        self.state.downtime.hurry();
     }
 
     fn try_admit(&self, _: &Keys, priority: Priority) -> bool {

@@ -16,6 +16,7 @@ use super::acknowledge::witness::{NoWitness, Witness};
 use super::admission::{Admission, monitor};
 use super::backend::RedisNode;
 use super::destination::Destinations;
+use super::downtime::Downtime;
 use super::host_name;
 use super::push_state::{PushState, TrackingTarget};
 use super::route::Routes;
@@ -166,6 +167,7 @@ impl Connector {
             closed: CancellationToken::new(),
             kill_denied: AtomicBool::new(false),
             handshake_time: Mutex::default(),
+            downtime: Downtime::default(),
             reported,
             push: PushState::new(config.push, wants_push),
             channels: ShardChannels::default(),

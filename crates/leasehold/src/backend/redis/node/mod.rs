@@ -19,6 +19,7 @@ mod batch;
 pub(super) mod batch_queue;
 pub(super) mod connector;
 mod destination;
+mod downtime;
 pub(super) mod fence;
 mod fence_calls;
 mod fence_link;

@@ -19,6 +19,7 @@ use super::acknowledge::witness::Witness;
 use super::admission::{Admission, Mark, Sample};
 use super::batch_queue::BatchQueue;
 use super::destination::Destinations;
+use super::downtime::Downtime;
 use super::process::Process;
 use super::push_state::{PushState, PushStatus, TrackingTarget};
 use super::route::Routes;
@@ -57,6 +58,7 @@ pub(super) struct NodeState {
     pub(super) encoder: Encoder,
     pub(super) errors: ErrorDecoder,
     pub(super) links: Links,
+    pub(super) downtime: Downtime,
     pub(super) destinations: Destinations,
     pub(super) admission: Admission,
     pub(super) process: Mutex<Arc<Process>>,

@@ -11,7 +11,7 @@
 //! - At most three attempts run in parallel. The next starts after 2 to 3 s if a connection has stalled, and otherwise
 //!   after 6 to 9 s. After a refused attempt, which suggests a restart, it starts after 10 to 15 s.
 //! - If the host has stopped answering altogether, one more attempt starts as soon as it [answers again](reachability).
-//! - A closing client has little time, so it shortens the delay after a refused attempt.
+//! - A closing client has little time, so it shortens the delay while the server is [down](downtime).
 //!
 //! The same task keeps a connection for fenced commands open. [`Role::Fence`] lists the differences.
 
@@ -29,8 +29,8 @@ use tracing::{debug, warn};
 
 use super::destination::Destination;
 use super::fence_calls::FenceCalls;
-use super::reachability;
 use super::state::NodeState;
+use super::{downtime, reachability};
 use crate::backend::api::{BackendErrorKind, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_reply};
 use crate::backend::redis::conn::redial::{Redial, SHORT_LIFE};
@@ -61,6 +61,9 @@ const WARN_AFTER: u32 = 3;
 
 /// The delay between attempts to connect to a server that cannot be used at all.
 const UNSUPPORTED_DELAY: Duration = Duration::from_secs(10);
+
+/// The longest delay between a closing client's attempts to connect to a server that is down.
+const HURRIED_DELAY: Duration = Duration::from_millis(200);
 
 /// A session and the task that drives it. Dropping it closes the connection.
 struct Established {
@@ -313,21 +316,29 @@ impl Supervisor<'_> {
     async fn connect_with(&self, head_start: Duration) -> Established {
         let Self { state, links, .. } = *self;
         self.wait_for_locks().await;
+        let is_main_link = self.serves_locks() && self.link == Link::Background;
+        // The replacement of an open connection says nothing about an outage.
+        let is_outage = is_main_link && !links.is_open(Link::Background);
+        if is_outage {
+            state.downtime.begin_connecting(state.clock.now());
+        }
         let attempt = |is_first: bool| async move {
             if self.link == Link::Foreground && !is_first {
                 state.until_may_connect().await;
             }
             let started = Instant::now();
-            (self.attempt().await, started)
+            let attempt = Box::pin(self.attempt());
+            let result = if is_outage { downtime::observe(state, attempt).await } else { attempt.await };
+            (result, started)
         };
         let max_attempts = if self.link == Link::Background { MAX_ATTEMPTS } else { 1 };
         let mut redial = Redial::new(state.config.backoff, state.rng.fork());
         let mut attempts = FuturesUnordered::from_iter([attempt(!links.was_connected())]);
         let mut next_attempt = Instant::now() + redial.head_start(head_start);
         let mut reported_refusal = false;
-        // The latest attempt has failed without a timeout or a refused login, so repeating it early is cheap.
-        let mut is_unreachable = false;
-        let probes_host = self.serves_locks() && self.link == Link::Background && links.was_connected();
+        // When a closing client makes the next attempt.
+        let mut hurried_attempt = None;
+        let probes_host = is_main_link && links.was_connected();
         // Fused, so that it completes at most once in each series.
         let mut host_returned = Box::pin(reachability::answer_after_silence(state)).fuse();
         loop {
@@ -346,8 +357,8 @@ impl Supervisor<'_> {
                     next_attempt = Instant::now() + redial.head_start(head_start);
                     continue;
                 }
-                () = links.until_hurried(), if attempts.is_empty() && is_unreachable => {
-                    next_attempt = Instant::now();
+                () = state.downtime.until_hurried(), if attempts.is_empty() && hurried_attempt.is_some() => {
+                    next_attempt = hurried_attempt.take().map_or(next_attempt, |time| next_attempt.min(time));
                     continue;
                 }
                 () = sleep_until(next_attempt).then(|()| self.wait_for_locks()), if attempts.len() < max_attempts => {
@@ -375,7 +386,8 @@ impl Supervisor<'_> {
                 // Prompts a recheck, through which sleeping waiters get the error.
                 state.push.reconnected.notify_one();
             }
-            is_unreachable = error.kind == BackendErrorKind::Unavailable;
+            let is_down = is_outage && state.downtime.since().is_some();
+            hurried_attempt = is_down.then(|| Instant::now() + HURRIED_DELAY);
             let is_unusable = error.kind == BackendErrorKind::Unsupported && !links.was_connected();
             links.note_failed_attempt(self.link, error);
             if attempts.is_empty() {

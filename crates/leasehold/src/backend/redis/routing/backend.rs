@@ -76,7 +76,7 @@ impl Router {
     /// Returns the primary that stores `key`, if it has a [downtime](Backend::downtime), together with that time.
     pub(super) fn primary_if_down(&self, key: &[u8]) -> Option<(Arc<RedisNode>, Duration)> {
         let node = self.routes.map.borrow().owner_of_key(key)?.opened()?.clone();
-        let downtime = node.unresponsive_for().filter(|_| !self.has_replicas(key))?;
+        let downtime = node.down_for().filter(|_| !self.has_replicas(key))?;
         Some((node, downtime))
     }
 }
@@ -255,9 +255,9 @@ impl Backend for Router {
         self.primary_if_down(keys.name().as_bytes()).map(|(_, downtime)| downtime)
     }
 
-    async fn ping(&self, timeout: Timeout) {
+    fn hurry_reconnects(&self) {
         let primaries = self.routes.map.borrow().primaries();
-        join_all(primaries.iter().filter_map(|shard| shard.opened()).map(|node| node.ping(timeout))).await;
+        primaries.iter().filter_map(|shard| shard.opened()).for_each(|node| node.hurry_reconnects());
     }
 
     fn note_vanished_hold(&self, keys: &Keys) {
