@@ -7,6 +7,7 @@ mod loops;
 mod nested;
 mod phases;
 mod results;
+mod trees;
 
 use std::fmt::Debug;
 use std::time::Duration;

@@ -1,12 +1,14 @@
 //! Requests to stop in nested calls.
 
 use std::cell::Cell;
+use std::future::pending;
 
 use leasehold::memory::Store;
-use leasehold::{Client, ErrorKind, Held, Once};
-use tokio::time::{sleep, timeout};
+use leasehold::{AllHeld, Client, ErrorKind, Held, LostReason, Once};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep, timeout};
 
-use super::{MINUTE, SECOND, ask, check_later, close_during, outcome, today};
+use super::{LIMIT, MINUTE, SECOND, ask, check_later, close_during, outcome, seconds_until, today};
 
 /// Runs `work` under the lock `outer`, which an operator asks to stop after one second. Returns the output of `work`, and
 /// whether it counts as stopped.
@@ -91,18 +93,6 @@ async fn a_request_to_a_nested_call_does_not_reach_the_enclosing_work() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_reenters_shares_the_request_and_can_save_a_checkpoint() {
-    let store = Store::new();
-    let client = store.client();
-    let same = client.lock("outer").unwrap();
-    let work = async |held: Held| {
-        let step = outcome(held.scope(same.run(check_later)).await);
-        (step, outcome(held.scope(same.run(async |_| ())).await))
-    };
-    assert_eq!(ask_during(&store, &client, work).await, ((Err(ErrorKind::Stopped), Ok(())), true));
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_request_reaches_spawned_work_only_in_a_scope() {
     for (is_in_scope, expected) in [(true, (Err(ErrorKind::Stopped), true)), (false, (Ok(false), false))] {
         let store = Store::new();
@@ -181,4 +171,99 @@ async fn a_request_does_not_reach_another_hold_that_the_work_reenters() {
     let guard = client.lock("other").unwrap().acquire().await.unwrap();
     let (nested, is_stopped) = ask_during(&store, &client, |_| guard.reenter().run(check_later)).await;
     assert_eq!((outcome(nested), is_stopped, guard.stop_reason()), (Ok(false), false, None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_was_waiting_when_the_enclosing_work_saw_the_request_is_no_checkpoint() {
+    for way in ["run", "run_spawned", "once", "multi-lock", "re-entry"] {
+        let store = Store::new();
+        let client = store.client();
+        let inner = client.lock(if way == "re-entry" { "outer" } else { "inner" }).unwrap();
+        let all = client.all(["inner", "other"]).unwrap();
+        let call = async || match way {
+            "run_spawned" => inner.run_spawned(check_later).await.unwrap().output,
+            "multi-lock" => {
+                all.run(|all| check_later(all.holds().next().unwrap().clone())).await.unwrap().output
+            }
+            "once" => {
+                let slot = today().attempts(2).unwrap();
+                let once = inner.once(&slot, async |held| anyhow::Ok(check_later(held).await)).await;
+                matches!(once.unwrap(), Once::Ran(ran) if ran.output)
+            }
+            _ => inner.run(check_later).await.unwrap().output,
+        };
+        let work = async |held: Held| {
+            let calls = held.scope(async { tokio::join!(Box::pin(call()), Box::pin(call())) });
+            tokio::join!(calls, held.stop_requested()).0
+        };
+        assert_eq!(ask_during(&store, &client, work).await, ((true, true), true), "{way}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_reenters_is_a_checkpoint_only_after_the_enclosing_work_itself_has_seen_the_request() {
+    let store = Store::new();
+    let client = store.client();
+    let same = client.lock("outer").unwrap();
+    let work = async |held: Held| {
+        let call = async || outcome(Box::pin(held.scope(same.run(check_later))).await);
+        let (first, second) = (call().await, call().await);
+        assert!(held.is_stop_requested());
+        [first, second, call().await]
+    };
+    let stopped = Err(ErrorKind::Stopped);
+    assert_eq!(ask_during(&store, &client, work).await, ([stopped, stopped, Ok(false)], true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_reenters_is_stopped_if_it_sees_the_request_through_the_enclosing_held() {
+    let store = Store::new();
+    let client = store.client();
+    let same = client.lock("outer").unwrap();
+    let work = async |held: Held| outcome(held.scope(same.run(|_| check_later(held.clone()))).await);
+    assert_eq!(ask_during(&store, &client, work).await, (Err(ErrorKind::Stopped), true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_work_of_a_multi_lock_saves_a_checkpoint_during_closing() {
+    let client = Store::new().client();
+    let (all, inner) = (client.all(["a", "b"]).unwrap(), client.lock("inner").unwrap());
+    let work = async |all: AllHeld| {
+        all.stop_requested().await;
+        outcome(inner.run(check_later).await)
+    };
+    assert_eq!(close_during(&client, all.run(work)).await.unwrap().output, Ok(false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_never_checks_is_dropped_when_its_last_call_that_checks_returns() {
+    for (is_closing, reason) in [(true, LostReason::Closed), (false, LostReason::SteppedDown)] {
+        let store = Store::new();
+        let client = store.client();
+        let (election, leader_client) = (client.election("a").unwrap(), client.clone());
+        let (started, mut has_started) = mpsc::unbounded_channel();
+        let lead = move |held: Held| {
+            let (client, started) = (leader_client.clone(), started.clone());
+            async move {
+                let clean_up = async |name, seconds: u32| {
+                    let work = async |held: Held| {
+                        held.stop_requested().await;
+                        sleep(SECOND * seconds).await;
+                    };
+                    drop(client.lock(name).unwrap().run(work).await);
+                };
+                started.send(held).unwrap();
+                tokio::join!(Box::pin(clean_up("short", 3)), Box::pin(clean_up("long", 5)));
+                pending::<anyhow::Result<()>>().await
+            }
+        };
+        tokio::spawn(async move { election.run("me", lead).await });
+        let held = has_started.recv().await.unwrap();
+        sleep(SECOND).await;
+        let request = async {
+            if is_closing { client.close_within(LIMIT).await } else { ask(&store.client(), "a").await }
+        };
+        let lost = seconds_until(Instant::now(), async { assert_eq!(held.lost().await, reason) });
+        assert_eq!(tokio::join!(Box::pin(request), lost).1, 5, "{reason:?}");
+    }
 }

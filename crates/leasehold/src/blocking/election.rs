@@ -33,7 +33,7 @@ impl Election {
         mut work: impl FnMut(Held) -> Result<(), E>,
     ) -> Result<(), Error> {
         let mut candidacy = Candidacy::new(&self.0.lock)?;
-        while let Some(leadership) = block_on(crate::Election::next_term(&mut candidacy, value))? {
+        while let Some(mut leadership) = block_on(crate::Election::next_term(&mut candidacy, value))? {
             let call = leadership.guard.begin_call(WorkKind::Leader);
             // Dropping the guard resigns, and waits for the release.
             let guard = Guard::from(leadership.guard);

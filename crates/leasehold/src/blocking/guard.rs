@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::call::block_on;
-use crate::engine::{Delayed, Driver, IfAbandoned, RunningCall, SHUTDOWN_WAIT, WorkKind};
+use crate::engine::{CallStart, Delayed, Driver, IfAbandoned, RunningCall, SHUTDOWN_WAIT, WorkKind};
 use crate::guard::fencing::impl_holding;
 use crate::guard::scope::Scope;
 use crate::guard::work::Executing;
@@ -37,17 +37,18 @@ macro_rules! guard {
                 if let Err(error) = block_on(self.0.take_turn_without_limit()) {
                     tracing::warn!("the work runs beside concurrent calls in its scope: {error}");
                 }
-                self.1 = $held(self.0.held());
                 let call = self.0.begin_call(WorkKind::Blocking);
+                self.1 = $held(self.0.held());
                 let output = self.0.execute_blocking(&call, self.0.begin_work(IfAbandoned::Release), || work(self.held()));
                 self.into_done(&call, output)
             }
 
             /// Like [`run`](Self::run), but fails instead of starting `work` without the lock.
-            pub(super) fn run_if_held<T>(mut self, work: impl FnOnce($held) -> T) -> Result<crate::Done<T>, Error> {
+            pub(super) fn run_if_held<T>(mut self, start: CallStart, work: impl FnOnce($held) -> T) -> Result<crate::Done<T>, Error> {
+                self.0.set_call_start(start);
                 block_on(self.0.take_turn())?;
-                self.1 = $held(self.0.held());
                 let call = self.0.begin_call(WorkKind::Blocking);
+                self.1 = $held(self.0.held());
                 let output = self.run_work(&call, || work(self.held()))?;
                 Ok(self.into_done(&call, output))
             }
@@ -82,8 +83,7 @@ macro_rules! guard {
             }
 
             fn execute_blocking<T>(&self, call: &RunningCall, executing: Executing, work: impl FnOnce() -> T) -> T {
-                let work = || self.semaphores_of_work().sync_scope(|| self.span().in_scope(work));
-                let output = self.scope_of_work(call).enter(work);
+                let output = self.scope_of_work(call).enter(|| self.span().in_scope(work));
                 executing.finish();
                 output
             }

@@ -8,7 +8,7 @@ use super::call::block_on;
 use super::guard::{AwaitRelease, Held, guard, lost_reason, stop_or_end};
 use super::primitives::{Lock, hold_options};
 
-use crate::engine::{IfAbandoned, RunningCall, WorkKind};
+use crate::engine::{CallStart, IfAbandoned, RunningCall, WorkKind};
 use crate::guard::scope::Scope;
 use crate::guard::work::Executing;
 use crate::{Done, Error, HoldEnd, HoldState, LostReason, Token, Tokens};
@@ -24,7 +24,8 @@ impl AllLocks {
     ///
     /// See [`acquire`](Self::acquire). `work` has not run then.
     pub fn run<T>(&self, work: impl FnOnce(AllHeld) -> T) -> Result<Done<T>, Error> {
-        self.wait_for(self.0.acquire_for_work())?.run_if_held(work)
+        let start = CallStart::now();
+        self.wait_for(self.0.acquire_for_work())?.run_if_held(start, work)
     }
 
     /// Waits for all of the locks. If one stays busy, the others are released before this returns.

@@ -19,8 +19,9 @@ impl NumberedPermits {
     ///
     /// See [`acquire`](Self::acquire). `work` has not run then.
     pub fn run<T>(&self, work: impl FnOnce(u32, Held) -> T) -> Result<Done<T>, Error> {
+        let start = crate::engine::CallStart::now();
         let Permit { number, guard } = self.acquire()?;
-        guard.run_if_held(|held| work(number, held))
+        guard.run_if_held(start, |held| work(number, held))
     }
 
     forward! { NumberedPermits:

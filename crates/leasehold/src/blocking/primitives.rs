@@ -86,7 +86,8 @@ macro_rules! run {
         $(#[$doc])*
         #[doc = concat!("\n# Errors\n\nSee [`Self::", stringify!($acquire), "`]. `work` has not run then.")]
         pub fn $name<T>(&self, $($arg: $type,)* work: impl FnOnce($held) -> T) -> Result<Done<T>, Error> {
-            self.$acquire($($arg),*)?.run_if_held(work)
+            let start = crate::engine::CallStart::now();
+            self.$acquire($($arg),*)?.run_if_held(start, work)
         }
     };
 }

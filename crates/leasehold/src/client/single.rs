@@ -132,6 +132,8 @@ impl Client {
     /// | [`run_spawned`](Lock::run_spawned) | At 1/2 of `within` | At the limit |
     /// | A guard outside work, also with [`Held::timeout`](crate::Held::timeout) | Never | At once |
     ///
+    /// A check in a nested call counts for a leader or blocking work until that call returns.
+    ///
     /// Work that finishes without having seen the request succeeds. Otherwise its result is
     /// [`ErrorKind::Closed`](crate::ErrorKind::Closed), and a scheduler hands its run over to another instance. The loops of
     /// elections and schedulers return `Ok(())`.

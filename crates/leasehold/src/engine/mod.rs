@@ -21,7 +21,7 @@ mod tasks;
 pub(crate) use closing::close;
 pub(crate) use context::{Settings, ensure_runtime};
 pub(crate) use driver::Driver;
-pub(crate) use events::call::{RunningCall, note_stopped_spawned_call};
+pub(crate) use events::call::{HoldView, RunningCall, note_stopped_spawned_call};
 pub(crate) use events::loss::{ensure_held, hold_state, lose};
 pub(crate) use events::work::{end_work, lease_of, move_to_current_task, report_detached};
 pub(crate) use ops::acquire::acquisition::Acquired;
@@ -39,7 +39,6 @@ pub(crate) use ops::health::health;
 pub(crate) use ops::inspect::{evict, evict_hold, inspect, inspect_shared, request_stop};
 pub(crate) use ops::listing::{describe, scan, servers};
 pub(crate) use ops::multi::{TriedOwners, start_terms, try_acquire_all, try_acquire_one};
-pub(crate) use ops::nested_permit::HeldSemaphores;
 pub(crate) use ops::release::{release, release_in_background};
 #[cfg(feature = "schedule")]
 pub(crate) use ops::slot::begin_planning;
@@ -52,5 +51,7 @@ pub(crate) use ops::watch::{Watcher, observe};
 pub(crate) use shutdown::SHUTDOWN_WAIT;
 #[cfg(feature = "blocking")]
 pub(crate) use state::Delayed;
-pub(crate) use state::{EnclosingWork, IfAbandoned, Nesting, Record, RunningAttempt, Spec, Stop, WorkKind};
+pub(crate) use state::{
+    CallStart, EnclosingWork, IfAbandoned, Nesting, Record, RunningAttempt, Spec, Stop, WorkKind,
+};
 pub(crate) use tasks::leader_value::LeaderValue;

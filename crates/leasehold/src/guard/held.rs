@@ -12,7 +12,7 @@ use tracing::{Span, info_span};
 
 use super::turn::Turn;
 use crate::base::{HoldEnd, HoldState, LostReason, States};
-use crate::engine::{self, Driver, Record};
+use crate::engine::{self, Driver, Record, Stop};
 use crate::job_records::SlotAttempt;
 use crate::types::Error;
 
@@ -40,6 +40,8 @@ pub struct Held {
     pub(crate) work: Option<Arc<SlotWork>>,
     /// The turn of the call whose work has this view, if that call has re-entered the hold and is still running.
     pub(crate) turn: Weak<Turn>,
+    /// Where the work of a call that has re-entered the hold gets its requests to stop.
+    pub(crate) reentry_stop: Option<Arc<Stop>>,
 }
 
 /// What the work of a slot shares with its caller.

@@ -12,6 +12,7 @@ use super::held::{Held, SPAN_TARGET};
 use super::scope::Scope;
 use super::single::Guard;
 use crate::base::{HoldEnd, HoldState, LostReason, Outcome};
+use crate::engine::{CallStart, RunningCall};
 use crate::types::Error;
 
 /// The most requests that one operation has in flight. With more, the last ones could spend their whole timeout waiting
@@ -200,8 +201,26 @@ impl AllGuard {
         &self.guards
     }
 
+    /// See [`Guard::set_call_start`]. The first guard stores the start for all of them.
+    pub(crate) fn set_call_start(&mut self, start: CallStart) {
+        self.guards[0].set_call_start(start);
+    }
+
+    pub(super) fn take_call_start(&mut self) -> CallStart {
+        self.guards[0].take_call_start()
+    }
+
+    /// Makes the views of these guards receive the requests to stop of `call`.
+    pub(super) fn enter_call(&mut self, call: &RunningCall) {
+        for ((guard, held), stop) in self.guards.iter_mut().zip(&mut self.held.0).zip(call.reentry_stops()) {
+            held.reentry_stop.clone_from(&stop);
+            guard.set_reentry_stop(stop);
+        }
+    }
+
     /// Takes the turn of each lock that was re-entered. See [`Guard::take_turn`].
     pub(crate) async fn take_turn(&mut self) -> Result<(), Error> {
+        self.guards[0].note_call_start();
         for (guard, held) in self.guards.iter_mut().zip(&mut self.held.0) {
             guard.take_turn().await?;
             held.turn = guard.turn.clone();
@@ -211,6 +230,7 @@ impl AllGuard {
 
     #[cfg(feature = "blocking")]
     pub(crate) async fn take_turn_without_limit(&mut self) -> Result<(), Error> {
+        self.guards[0].note_call_start();
         for (guard, held) in self.guards.iter_mut().zip(&mut self.held.0) {
             guard.take_turn_without_limit().await?;
             held.turn = guard.turn.clone();

@@ -1,8 +1,8 @@
 //! Runs work under a guard, in the caller's task or in a task of its own.
 
 use std::pin::pin;
-use std::slice;
 use std::sync::Arc;
+use std::{iter, slice};
 
 use futures_util::future::{Fuse, FutureExt as _};
 use tracing::Instrument as _;
@@ -14,7 +14,7 @@ use super::single::Guard;
 use super::spawn::{spawn, while_scope_is_held};
 use super::work::{Executing, while_held};
 use crate::base::LostReason;
-use crate::engine::{self, HeldSemaphores, IfAbandoned, RunningCall, WorkKind};
+use crate::engine::{self, HoldView, IfAbandoned, RunningCall, WorkKind};
 use crate::types::{Done, Error};
 
 /// # Running work
@@ -115,10 +115,12 @@ impl Guard {
         self.take_turn().await?;
         let holds = vec![self.held()];
         let work = |held: Held| while_scope_is_held(vec![held.clone()], Box::pin(async { work(held).await }));
+        let start = self.take_call_start();
         let run = async move |call: Arc<RunningCall>| {
+            self.enter_call(&call);
             self.run_and_release(&call, IfAbandoned::LeaveToExpire, work).await
         };
-        spawn(holds, run).await
+        spawn(holds, start, run).await
     }
 
     async fn run_and_release<W: Future>(
@@ -142,17 +144,23 @@ impl Guard {
         work: impl FnOnce() -> W,
     ) -> Result<W::Output, LostReason> {
         let executing = self.begin_work(if_abandoned);
-        let semaphores = self.semaphores_of_work();
-        let work =
-            self.scope_of_work(call).around(async { semaphores.scope(engine::as_work(pin!(work()))).await });
+        let work = self.scope_of_work(call).around(async { engine::as_work(pin!(work())).await });
         // The work is dropped at the end of this statement, before it is recorded as finished.
         let result = while_held(pin!(work.instrument(self.span())), || self.state(), self.ended()).await;
         executing.finish();
         result
     }
 
-    pub(crate) fn begin_call(&self, kind: WorkKind) -> RunningCall {
-        RunningCall::begin(&self.driver.context, vec![self.record.clone()], kind)
+    pub(crate) fn begin_call(&mut self, kind: WorkKind) -> RunningCall {
+        let start = self.take_call_start();
+        let call = RunningCall::begin(&self.driver.context, iter::once(view_of(self)), kind, &start);
+        self.enter_call(&call);
+        call
+    }
+
+    /// Makes the views of this guard receive the requests to stop of `call`.
+    fn enter_call(&mut self, call: &RunningCall) {
+        self.set_reentry_stop(call.reentry_stops().next().flatten());
     }
 
     pub(crate) fn begin_work(&self, if_abandoned: IfAbandoned) -> Executing {
@@ -161,10 +169,6 @@ impl Guard {
 
     pub(crate) fn scope_of_work(&self, call: &RunningCall) -> Scope {
         scope_of_work(slice::from_ref(self), call)
-    }
-
-    pub(crate) fn semaphores_of_work(&self) -> HeldSemaphores {
-        HeldSemaphores::current().with(&self.record.keys)
     }
 }
 
@@ -191,10 +195,12 @@ impl AllGuard {
         self.take_turn().await?;
         let AllHeld(holds) = self.held();
         let work = |all: AllHeld| while_scope_is_held(all.0.clone(), Box::pin(async { work(all).await }));
+        let start = self.take_call_start();
         let run = async move |call: Arc<RunningCall>| {
+            self.enter_call(&call);
             self.run_and_release(&call, IfAbandoned::LeaveToExpire, work).await
         };
-        spawn(holds, run).await
+        spawn(holds, start, run).await
     }
 
     async fn run_and_release<W: Future>(
@@ -204,8 +210,7 @@ impl AllGuard {
         work: impl FnOnce(AllHeld) -> W,
     ) -> Result<Done<W::Output>, Error> {
         let executing = self.begin_work(if_abandoned);
-        let semaphores = self.semaphores_of_work();
-        let work = async { semaphores.scope(engine::as_work(pin!(work(self.held())))).await };
+        let work = async { engine::as_work(pin!(work(self.held()))).await };
         let work = self.scope_of_work(call).around(work);
         let result = while_held(pin!(work.instrument(self.span())), || self.state(), self.ended()).await;
         if result.is_ok() {
@@ -220,10 +225,13 @@ impl AllGuard {
         Ok(Done { output, stopped, lock, release: self.release().await })
     }
 
-    pub(crate) fn begin_call(&self, kind: WorkKind) -> RunningCall {
+    pub(crate) fn begin_call(&mut self, kind: WorkKind) -> RunningCall {
+        let start = self.take_call_start();
         // All of the locks belong to one client.
-        let context = &self.guards()[0].driver.context;
-        RunningCall::begin(context, self.holds().map(|held| held.record.clone()).collect(), kind)
+        let call =
+            RunningCall::begin(&self.guards()[0].driver.context, self.holds().map(view_of), kind, &start);
+        self.enter_call(&call);
+        call
     }
 
     pub(crate) fn begin_work(&self, if_abandoned: IfAbandoned) -> Executing {
@@ -233,10 +241,10 @@ impl AllGuard {
     pub(crate) fn scope_of_work(&self, call: &RunningCall) -> Scope {
         scope_of_work(self.guards(), call)
     }
+}
 
-    pub(crate) fn semaphores_of_work(&self) -> HeldSemaphores {
-        self.guards().iter().fold(HeldSemaphores::current(), |held, guard| held.with(&guard.record.keys))
-    }
+pub(super) fn view_of(held: &Held) -> HoldView {
+    (held.record.clone(), held.stop().clone())
 }
 
 /// Returns the scope in which the work of `guards` runs.

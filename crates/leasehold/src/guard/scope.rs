@@ -101,7 +101,8 @@ impl Held {
     ///
     /// # Requests to stop
     ///
-    /// Calls in the scope receive this hold's [requests to stop](Self::stop_requested).
+    /// Calls in the scope receive this hold's [requests to stop](Self::stop_requested). A call of the same lock also counts as
+    /// stopped if other work under this hold sees a request while that call runs, because it could be using that work's `Held`.
     ///
     /// While the client [closes](crate::Client::close_within), a task in the scope can use it for as long as the hold's work
     /// can.
@@ -136,8 +137,9 @@ impl Scope {
     pub(crate) fn with(holds: &[Held]) -> Self {
         let mut scope = Self::current();
         for held in holds {
-            scope.add(innermost_view(held), Reentry::Explicit);
-            scope.work.add_scope(&held.record);
+            let view = innermost_view(held);
+            scope.work.add_scope(&view.record, view.stop());
+            scope.add(view, Reentry::Explicit);
         }
         scope
     }

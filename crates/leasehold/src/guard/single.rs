@@ -14,7 +14,7 @@ use super::turn::{NoTurn, Turn};
 use super::work::while_held;
 use crate::backend::api::Share;
 use crate::base::{HoldState, Kind, Outcome};
-use crate::engine::{self, Driver, Record, RunningAttempt, Spec};
+use crate::engine::{self, CallStart, Driver, Record, RunningAttempt, Spec, Stop};
 use crate::job_records::SlotAttempt;
 use crate::types::{Busy, Error, HandOff, Refused, Remaining, limits};
 
@@ -55,6 +55,8 @@ pub struct Guard {
     /// next turn does not count as nested in it.
     attempt: Option<RunningAttempt>,
     entry: Entry,
+    /// The start of the call that will run work under this guard, if that call has had to wait.
+    call_start: Option<CallStart>,
 }
 
 /// Whether a guard must wait for concurrent calls in its scope before it runs work.
@@ -74,7 +76,7 @@ enum Entry {
 impl Guard {
     pub(crate) fn new(driver: Arc<Driver>, record: Arc<Record>) -> Self {
         let share = record.share();
-        Self::with_share(Held { driver, record, work: None, turn: Weak::new() }, share)
+        Self::with_share(Held { driver, record, work: None, turn: Weak::new(), reentry_stop: None }, share)
     }
 
     /// Creates a guard that the hold already counts.
@@ -85,6 +87,7 @@ impl Guard {
             is_writer: AtomicBool::new(false),
             attempt: None,
             entry: Entry::Direct,
+            call_start: None,
         };
         if share == Share::WRITER.count {
             guard.start_writing();
@@ -133,6 +136,7 @@ impl Guard {
     /// Does nothing outside a scope.
     pub(crate) async fn take_turn(&mut self) -> Result<(), Error> {
         let Entry::NeedsTurn { max_wait, .. } = self.entry else { return Ok(()) };
+        self.note_call_start();
         // Boxed, because this rare wait would otherwise enlarge the future of every `run`.
         Box::pin(async {
             let held = self.held();
@@ -145,6 +149,7 @@ impl Guard {
     /// Like [`take_turn`](Self::take_turn), but waits without a limit, and also after the hold has ended.
     #[cfg(feature = "blocking")]
     pub(crate) async fn take_turn_without_limit(&mut self) -> Result<(), Error> {
+        self.note_call_start();
         self.wait_for_turn(None).await
     }
 
@@ -173,6 +178,24 @@ impl Guard {
             ),
         };
         error.with_lock(self.lock())
+    }
+
+    /// Records that the call for which this guard was acquired began at `start`.
+    pub(crate) fn set_call_start(&mut self, start: CallStart) {
+        self.call_start = Some(start);
+    }
+
+    /// Records that the call starts now, unless it has started earlier.
+    pub(super) fn note_call_start(&mut self) {
+        self.call_start.get_or_insert_with(CallStart::now);
+    }
+
+    pub(super) fn take_call_start(&mut self) -> CallStart {
+        self.call_start.take().unwrap_or_else(CallStart::now)
+    }
+
+    pub(super) fn set_reentry_stop(&mut self, stop: Option<Arc<Stop>>) {
+        self.held.reentry_stop = stop;
     }
 
     pub(super) fn has_turn(&self) -> bool {

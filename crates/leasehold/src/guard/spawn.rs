@@ -15,18 +15,20 @@ use tracing::{Instrument as _, Span, error, warn};
 
 use super::held::Held;
 use super::multi::AllHeld;
+use super::run::view_of;
 use super::scope::{self, Scope};
 use super::single::Guard;
 use super::turn::Turn;
 use super::work::{Executing, while_held};
 use crate::base::{HoldState, Outcome, panic};
-use crate::engine::{self, IfAbandoned, RunningCall};
+use crate::engine::{self, CallStart, IfAbandoned, RunningCall};
 use crate::types::{Done, Error, ErrorKind};
 
 /// Spawns `run`, which owns the guards of `holds`, and waits for its result. `holds` must not be empty. The output of
 /// the work is that of [`while_scope_is_held`].
 pub(super) async fn spawn<T, F>(
     holds: Vec<Held>,
+    start: CallStart,
     run: impl FnOnce(Arc<RunningCall>) -> F,
 ) -> Result<Done<T>, Error>
 where
@@ -41,7 +43,7 @@ where
     let scope = Scope::for_spawned_work();
     let enclosing = Enclosing::keep(&scope, &holds);
     // The work counts from now, so that a client that closes before the task starts does not interrupt it.
-    let running = Arc::new(begin_call(&holds, &scope));
+    let running = Arc::new(begin_call(&holds, &scope, &start));
 
     let (mut send_report, receive_report) = oneshot::channel();
     let mut call =
@@ -85,10 +87,10 @@ where
     }
 }
 
-fn begin_call(holds: &[Held], scope: &Scope) -> RunningCall {
-    let records = holds.iter().map(|held| held.record.clone()).collect();
-    let explicit: Vec<_> = scope.clone().into_explicit_holds().map(|held| held.record).collect();
-    let mut call = RunningCall::begin_spawned(&holds[0].driver.context, records, explicit.iter());
+fn begin_call(holds: &[Held], scope: &Scope, start: &CallStart) -> RunningCall {
+    let explicit = scope.clone().into_explicit_holds().map(|held| held.stop().clone()).collect();
+    let mut call =
+        RunningCall::begin_spawned(&holds[0].driver.context, holds.iter().map(view_of), explicit, start);
     // The scope can have holds of other clients.
     scope.holds().for_each(|held| call.join_work_under(&held.record));
     call
@@ -199,7 +201,7 @@ impl Enclosing {
         let direct = || own.iter().filter(|own| !is_reentered(own));
         let is_direct = |held: &Held| direct().any(|own| Arc::ptr_eq(&own.record, &held.record));
         let others: Vec<_> = scope.holds().filter(|held| !is_direct(held)).cloned().collect();
-        let keep = |held: &Held| RunningCall::keep_for_spawned(&held.driver.context, held.record.clone());
+        let keep = |held: &Held| RunningCall::keep_for_spawned(&held.driver.context, &held.record);
         Self {
             _calls: others.iter().map(keep).collect(),
             _guards: others.iter().filter_map(|held| Guard::from_held(held.clone()).ok()).collect(),

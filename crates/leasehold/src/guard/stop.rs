@@ -1,9 +1,12 @@
 //! How a holder learns that it has been asked to finish.
 
+use std::sync::Arc;
+
 use futures_util::future::select_all;
 
 use super::held::Held;
 use super::multi::AllHeld;
+use crate::engine::Stop;
 
 /// # Requests to stop
 ///
@@ -26,7 +29,8 @@ impl Held {
     /// A request also reaches the work of the calls that are nested in this hold's work or [scope](Self::scope). If one of them
     /// has seen it, so has the enclosing work. It does not reach these:
     ///
-    /// - A call that starts after the enclosing work has itself seen the request. Such a call can save a checkpoint.
+    /// - A call that starts after the enclosing work has itself seen the request, even if it re-enters this hold. Such a call
+    ///   can save a checkpoint. A call starts when it is first polled, and not when it gets its lock.
     /// - A call of `run_spawned` outside a scope of this hold.
     /// - A call that re-enters another hold.
     /// - The work of an election or a scheduler.
@@ -60,7 +64,7 @@ impl Held {
             if let Some(reason) = self.stop_reason() {
                 return reason.to_owned();
             }
-            self.record.stop().requested().await;
+            self.stop().requested().await;
         }
     }
 
@@ -74,7 +78,12 @@ impl Held {
     /// text, so escape it before printing it.
     #[must_use]
     pub fn stop_reason(&self) -> Option<&str> {
-        self.record.stop().check()
+        self.stop().check()
+    }
+
+    /// Returns the node through which this view receives requests to stop.
+    pub(crate) fn stop(&self) -> &Arc<Stop> {
+        self.reentry_stop.as_ref().unwrap_or_else(|| self.record.stop())
     }
 }
 
@@ -86,12 +95,19 @@ impl AllHeld {
     ///
     /// This method is cancel safe.
     pub async fn stop_requested(&self) -> String {
-        select_all(self.holds().map(|held| Box::pin(held.stop_requested()))).await.0
+        let (reason, ..) = select_all(self.holds().map(|held| Box::pin(held.stop_requested()))).await;
+        self.check_all();
+        reason
     }
 
     /// Returns `true` if the holder of any of the locks was asked to stop. Sends nothing.
     #[must_use]
     pub fn is_stop_requested(&self) -> bool {
-        self.holds().any(Held::is_stop_requested)
+        self.check_all()
+    }
+
+    /// Checks every hold, because a later checkpoint would inherit a request that the work has not seen.
+    fn check_all(&self) -> bool {
+        self.holds().filter(|held| held.is_stop_requested()).count() > 0
     }
 }

@@ -14,7 +14,7 @@ use super::attempt::{Start, still_open};
 use super::open_slot::SlotState;
 use super::slot_run::{Finished, RunEnd, SlotRun};
 use crate::base::LostReason;
-use crate::engine::{self, IfAbandoned, RunningCall, WorkKind};
+use crate::engine::{self, CallStart, IfAbandoned, RunningCall, WorkKind};
 use crate::guard::Held;
 use crate::guard::single::warn_if_unreleased;
 use crate::job_records::{Once, Ran, Slot, Success};
@@ -135,6 +135,7 @@ impl Lock {
     }
 
     async fn check_and_start(&self, slot: &Slot, kind: WorkKind) -> Result<Entry, Error> {
+        let call_start = CallStart::now();
         let mut slot = slot.clone();
         let mut retry = 0_u32;
         // This is the `max_wait` limit for all steps together, not a hold's deadline. `reply` allows a request a grace
@@ -166,6 +167,7 @@ impl Lock {
                 tokio::time::sleep(delay).await;
             }
             let mut guard = deadline.apply(&lock.for_work()).acquire().await?;
+            guard.set_call_start(call_start.clone());
             // The turn comes first, so that `start` sees the result of a concurrent nested call in the same slot.
             guard.take_turn().await?;
             let call = guard.begin_call(kind);

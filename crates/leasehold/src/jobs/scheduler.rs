@@ -247,7 +247,7 @@ impl Scheduler {
     pub(super) async fn next_with<T>(
         &mut self,
         shutdown: impl Future,
-        before_start: impl Fn(&Guard) -> T,
+        before_start: impl Fn(&mut Guard) -> T,
     ) -> Result<Option<(SlotRun, T)>, Error> {
         let mut shutdown = pin!(shutdown);
         let until = self.until.clone();
@@ -262,9 +262,9 @@ impl Scheduler {
             // The start is outside the `select!`. If that cancelled it, the server could count an attempt whose work never
             // runs.
             let started = match acquired {
-                Ok(Some((slot, guard, place))) => {
+                Ok(Some((slot, mut guard, place))) => {
                     self.end_previous_run();
-                    let prepared = before_start(&guard);
+                    let prepared = before_start(&mut guard);
                     start(slot, guard, place).await.map(|run| run.zip(Some(prepared)))
                 }
                 Ok(None) => Ok(None),

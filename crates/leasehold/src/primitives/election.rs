@@ -61,8 +61,8 @@ impl Election {
     ///
     /// A leader that is [asked to stop](Self::request_stop) steps down, and campaigns again at the back of the queue.
     /// If `work` has checked for [such a request](Held::stop_requested) in this term, the leader waits until `work`
-    /// returns. Any other `work` is dropped at once, and the term ends with [`LostReason::SteppedDown`]. Closing makes the same
-    /// distinction.
+    /// returns. A check in a nested call counts until that call returns. Any other `work` is dropped at once, and the term ends
+    /// with [`LostReason::SteppedDown`]. Closing makes the same distinction.
     ///
     /// The loop also ends if `work` returns `Ok(())` without having seen a request. Its result therefore does not show whether
     /// `work` has run. For work that must finish, use [`Lock::run`] or [`Lock::once`].
@@ -325,20 +325,13 @@ fn log_standby_once() -> impl Fn(&Busy) {
 /// Runs `work` for one term.
 async fn serve_term<E: Display, W>(
     candidacy: &mut Candidacy,
-    leadership: Leadership,
+    mut leadership: Leadership,
     work: impl FnOnce(Held) -> W,
 ) where
     W: Future<Output = Result<(), E>>,
 {
-    let held = leadership.held();
     let call = leadership.guard.begin_call(WorkKind::Leader);
-    let stop = held.record.stop();
-    let ignored_request = async {
-        stop.requested().await;
-        if stop.is_checked() {
-            std::future::pending::<()>().await;
-        }
-    };
+    let held = leadership.held();
     let work = leadership.guard.run_work(&call, IfAbandoned::ReleaseLater, || work(held.clone()));
     tokio::select! {
         biased;
@@ -347,7 +340,7 @@ async fn serve_term<E: Display, W>(
             Some(Err(reason)) => tracing::debug!(election = held.lock(), %reason, "the term has ended"),
             None => step_down(&held),
         },
-        () = ignored_request => step_down(&held),
+        () = held.stop().ignored() => step_down(&held),
     }
     leadership.guard.release_or_warn().await;
 }

@@ -105,7 +105,10 @@ impl AllLocks {
     /// Like [`acquire`](Self::acquire), but also takes the turns of the locks that the current scope holds.
     pub(crate) async fn acquire_for_work(&self) -> Result<AllGuard, Error> {
         let locks = self.locks.iter().map(Lock::for_work).collect();
-        Self { locks }.acquire_with(Reentry::WithTurn).await
+        let start = engine::CallStart::now();
+        let mut guard = Self { locks }.acquire_with(Reentry::WithTurn).await?;
+        guard.set_call_start(start);
+        Ok(guard)
     }
 
     /// Waits for the locks in turn, after the try for all of them has failed.

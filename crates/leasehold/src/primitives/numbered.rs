@@ -71,7 +71,7 @@ impl NumberedPermits {
     }
 
     async fn acquire_for_work(&self) -> Result<Permit, Error> {
-        Permit::new(self.lock.for_work().acquire().await?)
+        Permit::new(self.lock.acquire_for_work().await?)
     }
 
     /// Waits for any number. In the [scope](Held::scope) of a permit, it re-enters that permit.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::lock::{Lock, outcome_label};
 use crate::base::AcquireTimer;
-use crate::engine::{self, Acquired};
+use crate::engine::{self, Acquired, CallStart};
 use crate::guard::{Guard, Held};
 use crate::types::{Done, Error};
 
@@ -72,7 +72,7 @@ impl Lock {
         F: FnOnce(Held) -> W,
         W: Future,
     {
-        let guard = self.for_work().acquire().await?;
+        let guard = self.acquire_for_work().await?;
         guard.run(work).await
     }
 
@@ -125,13 +125,21 @@ impl Lock {
         F: FnOnce(Held) -> W + Send + 'static,
         W: Future<Output: Send + 'static> + Send + 'static,
     {
-        let guard = self.for_work().acquire().await?;
+        let guard = self.acquire_for_work().await?;
         guard.run_spawned(work).await
     }
 
     /// Returns the handle with which a call acquires the lock if it runs work itself, instead of returning the guard.
     pub(crate) fn for_work(&self) -> Self {
         self.clone().with(|spec| spec.is_for_work = true)
+    }
+
+    /// Acquires the lock for a call that starts now, and then runs work.
+    pub(super) async fn acquire_for_work(&self) -> Result<Guard, Error> {
+        let start = CallStart::now();
+        let mut guard = self.for_work().acquire().await?;
+        guard.set_call_start(start);
+        Ok(guard)
     }
 
     /// Waits for the lock. Waiters are served in order of arrival, without polling.

@@ -7,7 +7,7 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::work;
 use crate::engine::context::Context;
-use crate::engine::state::{EnclosingWork, NestedStops, Record, Stop, Work, WorkKind};
+use crate::engine::state::{CallStart, EnclosingWork, Record, Stop, Work, WorkKind};
 use crate::types::{Error, ErrorKind};
 
 /// Makes a closing client wait, and keep the call's holds for as long as [`Work::continues_in`] says.
@@ -21,103 +21,163 @@ pub(crate) struct RunningCall {
     holds: Vec<CallHold>,
     /// What the call's own work runs in.
     inner: EnclosingWork,
-    /// The enclosing holds whose requests the call inherits.
-    outer_stops: Vec<Arc<Stop>>,
-    /// The call's end of those links.
-    _nested_stops: Option<NestedStops>,
+    links: Links,
     _token: TaskTrackerToken,
 }
 
+/// A hold, and the node through which the guard of a new call receives requests to stop.
+pub(crate) type HoldView = (Arc<Record>, Arc<Stop>);
+
 struct CallHold {
     record: Arc<Record>,
+    /// The call's own node, if it has re-entered the hold.
+    reentry: Option<Arc<Stop>>,
     /// A re-entered hold has the sightings of other calls too.
     earlier_sightings: u64,
 }
 
+impl CallHold {
+    fn new(record: Arc<Record>, reentry: Option<Arc<Stop>>) -> Self {
+        Self { earlier_sightings: record.stop().sightings(), record, reentry }
+    }
+
+    fn stop(&self) -> &Arc<Stop> {
+        self.reentry.as_ref().unwrap_or_else(|| self.record.stop())
+    }
+}
+
+/// A call's place in the tree of requests to stop.
+#[derive(Default)]
+struct Links {
+    /// The nodes of the enclosing work whose requests the call inherits.
+    parents: Vec<Arc<Stop>>,
+    /// The child of those nodes, and the parent of the call's own. Only the call owns it, so the links end with the call.
+    node: Option<Arc<Stop>>,
+    is_checkpoint: bool,
+}
+
+impl Links {
+    fn new(parents: Vec<Arc<Stop>>, is_checkpoint: bool) -> Self {
+        let node = (!parents.is_empty()).then(Arc::default);
+        if let Some(node) = &node {
+            for parent in &parents {
+                parent.add_child(node);
+            }
+        }
+        Self { parents, node, is_checkpoint }
+    }
+
+    fn add_child(&self, stop: &Arc<Stop>) {
+        if let Some(node) = &self.node {
+            node.add_child(stop);
+        }
+    }
+
+    /// Links a hold of the call. Also returns the node that closing asks to stop if the call is outermost.
+    fn add_hold(&self, (record, view): HoldView) -> (CallHold, Arc<Stop>) {
+        if record.guards() == 1 && Arc::ptr_eq(record.stop(), &view) {
+            self.add_child(&view);
+            return (CallHold::new(record, None), view);
+        }
+        // The code that has the hold's other guards must not get this call's requests, or count as having seen them.
+        let own = Stop::for_reentry(record.stop());
+        let asked = if self.is_checkpoint && view.is_requested() {
+            self.add_child(&own);
+            own.clone()
+        } else {
+            view.add_child(&own);
+            view
+        };
+        (CallHold::new(record, Some(own)), asked)
+    }
+}
+
 impl RunningCall {
     /// Begins a call that runs its work in the caller's task or thread.
-    pub(crate) fn begin(context: &Arc<Context>, records: Vec<Arc<Record>>, kind: WorkKind) -> Self {
+    pub(crate) fn begin(
+        context: &Arc<Context>,
+        views: impl Iterator<Item = HoldView>,
+        kind: WorkKind,
+        start: &CallStart,
+    ) -> Self {
         let enclosing = EnclosingWork::current();
         // A loop does not end at an inherited request, which would therefore stop each of its later terms or runs.
-        if matches!(kind, WorkKind::Leader | WorkKind::Scheduled) {
-            let work = Work::new(context.client_id, kind, stops_of(&records));
-            return Self::new(context, records, Arc::new(work), enclosing, Vec::new());
-        }
-        let work = enclosing.work_of(context.client_id).cloned();
-        let work = work.unwrap_or_else(|| Arc::new(Work::new(context.client_id, kind, stops_of(&records))));
-        let outer_stops = enclosing.innermost_stops().to_vec();
-        Self::new(context, records, work, enclosing, outer_stops)
+        let is_loop = matches!(kind, WorkKind::Leader | WorkKind::Scheduled);
+        let links = if is_loop {
+            Links::default()
+        } else {
+            Links::new(start.unseen(enclosing.innermost_stops()), start.is_checkpoint_in(&enclosing))
+        };
+        let (holds, asked): (Vec<_>, _) = views.map(|view| links.add_hold(view)).unzip();
+        let work = enclosing.work_of(context.client_id).filter(|_| !is_loop).cloned();
+        let work = work.unwrap_or_else(|| new_work(context, kind, asked, &holds));
+        Self::new(context, holds, work, enclosing, links)
     }
 
     /// Begins the call of a spawned task, which inherits the requests of only the holds whose loss drops it.
-    pub(crate) fn begin_spawned<'a>(
+    pub(crate) fn begin_spawned(
         context: &Arc<Context>,
-        records: Vec<Arc<Record>>,
-        dropped_with: impl Iterator<Item = &'a Arc<Record>>,
+        views: impl Iterator<Item = HoldView>,
+        dropped_with: Vec<Arc<Stop>>,
+        start: &CallStart,
     ) -> Self {
-        let enclosing = EnclosingWork::current();
-        let saves_checkpoint = enclosing.innermost_stops().iter().any(|stop| stop.is_winding_down());
-        let (stops, outer_stops) = if saves_checkpoint {
-            (Vec::new(), Vec::new())
-        } else {
-            (stops_of(&records), dropped_with.map(|record| record.stop().clone()).collect())
-        };
-        let work = Work::new(context.client_id, WorkKind::Spawned, stops);
-        Self::new(context, records, Arc::new(work), enclosing, outer_stops)
+        let mut enclosing = EnclosingWork::current();
+        enclosing.clear_semaphores();
+        let is_checkpoint = start.is_checkpoint_in(&enclosing);
+        let links = Links::new(if is_checkpoint { Vec::new() } else { dropped_with }, is_checkpoint);
+        let (holds, asked): (Vec<_>, _) = views.map(|view| links.add_hold(view)).unzip();
+        let work =
+            new_work(context, WorkKind::Spawned, if is_checkpoint { Vec::new() } else { asked }, &holds);
+        Self::new(context, holds, work, enclosing, links)
     }
 
     /// Keeps a hold of the caller's scope for a spawned task, without asking it to stop.
-    pub(crate) fn keep_for_spawned(context: &Arc<Context>, record: Arc<Record>) -> Self {
-        let work = Work::new(context.client_id, WorkKind::Spawned, Vec::new());
-        Self::new(context, vec![record], Arc::new(work), EnclosingWork::empty(), Vec::new())
+    pub(crate) fn keep_for_spawned(context: &Arc<Context>, record: &Arc<Record>) -> Self {
+        Self::keep(context, record, new_work(context, WorkKind::Spawned, Vec::new(), &[]))
     }
 
     /// Keeps a hold for the enclosing work. Returns `None` outside work.
     pub(crate) fn keep_for_enclosing(context: &Arc<Context>, record: &Arc<Record>) -> Option<Self> {
-        let work = EnclosingWork::current_of(context.client_id)?;
-        Some(Self::new(context, vec![record.clone()], work, EnclosingWork::empty(), Vec::new()))
+        Some(Self::keep(context, record, EnclosingWork::current_of(context.client_id)?))
+    }
+
+    fn keep(context: &Arc<Context>, record: &Arc<Record>, work: Arc<Work>) -> Self {
+        let holds = vec![CallHold::new(record.clone(), None)];
+        Self::new(context, holds, work, EnclosingWork::empty(), Links::default())
     }
 
     fn new(
         context: &Arc<Context>,
-        records: Vec<Arc<Record>>,
+        holds: Vec<CallHold>,
         work: Arc<Work>,
-        mut enclosing: EnclosingWork,
-        outer_stops: Vec<Arc<Stop>>,
+        mut inner: EnclosingWork,
+        links: Links,
     ) -> Self {
-        // A re-entered hold inherits nothing, or the request would also reach the code that has its other guards.
-        let unshared = records.iter().filter(|record| record.guards() == 1);
-        let nested_stops: Option<NestedStops> =
-            (!outer_stops.is_empty()).then(|| unshared.map(|record| record.stop().clone()).collect());
-        if let Some(nested) = &nested_stops {
-            for outer in &outer_stops {
-                outer.add_nested(nested);
-            }
-        }
-        enclosing.enter_call(work.clone(), stops_of(&records));
-
+        inner.enter_call(
+            work.clone(),
+            holds.iter().map(CallHold::stop).cloned().collect(),
+            links.is_checkpoint,
+        );
         work.begin_call();
         if work.is_asked_later() {
             context.calls_asked_later.fetch_add(1, SeqCst);
         }
-        let hold = |record: Arc<Record>| {
+        for CallHold { record, .. } in &holds {
+            inner.add_semaphore(&record.keys);
             record.usage().begin_call(work.clone());
-            CallHold { earlier_sightings: record.stop().sightings(), record }
-        };
-        let call = Self {
-            context: context.clone(),
-            holds: records.into_iter().map(hold).collect(),
-            work,
-            inner: enclosing,
-            outer_stops,
-            _nested_stops: nested_stops,
-            _token: context.calls.token(),
-        };
+        }
+        let call =
+            Self { context: context.clone(), work, holds, inner, links, _token: context.calls.token() };
         // The client may have reviewed these holds before they had this call.
         if context.is_closing() {
             call.holds.iter().for_each(|hold| work::review_hold(context, &hold.record));
         }
         call
+    }
+
+    /// Returns the call's own node for each of its holds, or `None` where it uses that of the hold.
+    pub(crate) fn reentry_stops(&self) -> impl Iterator<Item = Option<Arc<Stop>>> {
+        self.holds.iter().map(|hold| hold.reentry.clone())
     }
 
     /// Lets the call's work use the client of another hold for as long as that client keeps the hold for it.
@@ -136,7 +196,9 @@ impl RunningCall {
     }
 
     fn operator_reason(&self) -> Option<&str> {
-        self.holds.iter().find_map(|hold| hold.record.stop().operator_reason())
+        self.holds
+            .iter()
+            .find_map(|hold| hold.stop().operator_reason().or(hold.record.stop().operator_reason()))
     }
 
     /// Returns the error for work that may have returned early because of a request to stop.
@@ -159,9 +221,11 @@ impl RunningCall {
 
 impl Drop for RunningCall {
     fn drop(&mut self) {
-        if !self.outer_stops.is_empty() && self.is_stopped() {
-            self.outer_stops.iter().for_each(|outer| outer.note_stopped_call());
+        if !self.links.parents.is_empty() && self.is_stopped() {
+            self.links.parents.iter().for_each(|parent| parent.note_stopped_call());
         }
+        let is_linked = |hold: &&CallHold| self.links.node.is_some() || hold.reentry.is_some();
+        self.holds.iter().filter(is_linked).for_each(|hold| hold.stop().end_call());
         self.work.end_call();
         if self.work.is_asked_later() {
             self.context.calls_asked_later.fetch_sub(1, SeqCst);
@@ -169,11 +233,15 @@ impl Drop for RunningCall {
         for hold in &self.holds {
             work::end_call(&self.context, &hold.record, &self.work);
         }
+        // This call may have been the last of its work that has checked for a request.
+        if self.context.is_closing() {
+            self.work.holds_kept_by_checks().for_each(|record| work::review_hold(&self.context, &record));
+        }
     }
 }
 
-fn stops_of(records: &[Arc<Record>]) -> Vec<Arc<Stop>> {
-    records.iter().map(|record| record.stop().clone()).collect()
+fn new_work(context: &Context, kind: WorkKind, asked: Vec<Arc<Stop>>, holds: &[CallHold]) -> Arc<Work> {
+    Arc::new(Work::new(context.client_id, kind, asked, holds.iter().map(|hold| &hold.record)))
 }
 
 /// Tells the enclosing work that the spawned work for which it has waited has stopped at a request.

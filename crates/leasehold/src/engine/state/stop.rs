@@ -1,18 +1,19 @@
-//! The requests to stop that a hold receives, and what its work knows of them.
+//! The tree through which a request to stop reaches work, and what that work knows of the request.
 //!
 //! A request comes from an *operator*, which is any other client, or from the closing of a client. It is *direct* or
-//! *inherited* from the hold of enclosing work. Work *checks* when it looks for a request, and *sees* one when it finds one.
+//! *inherited* from a parent in the tree. Work *checks* when it looks for a request, and *sees* one when it finds one.
+//!
+//! Each hold has a node, and so has each call that re-enters a hold. `events/call` links the nodes when a call begins. A request
+//! reaches all descendants of its node.
 
 use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 /// The reason that work reads if no operator has asked.
 const CLOSING: &str = "the client is closing";
-
-/// The holds of one nested call. The call owns this, so its link to the enclosing holds ends with it.
-pub(crate) type NestedStops = Arc<[Arc<Stop>]>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Stop {
@@ -22,6 +23,9 @@ pub(crate) struct Stop {
     inherited: OnceLock<String>,
     /// Cancelled at any request. If neither text is set, the request has come from closing.
     token: CancellationToken,
+    /// The node of the hold, if this one belongs to a call that has re-entered it.
+    reentered: Option<Arc<Self>>,
+    call_ended: Notify,
     state: Mutex<State>,
 }
 
@@ -30,9 +34,39 @@ struct State {
     is_checked: bool,
     /// The work itself has seen a request, and not only one of its nested calls.
     is_seen: bool,
-    /// How often the work or a nested call has seen a request. Calls that re-enter the hold share this value.
+    /// How often any work under the hold, or a call nested in it, has seen a request. Only the hold's node counts this, because
+    /// a call that re-enters the hold may check through the `Held` of the enclosing work.
     sightings: u64,
-    nested: Vec<Weak<[Arc<Stop>]>>,
+    children: Vec<Weak<Stop>>,
+}
+
+/// The tree.
+impl Stop {
+    /// Returns a node without a parent for a call that re-enters the hold whose node is `hold`.
+    pub(crate) fn for_reentry(hold: &Arc<Self>) -> Arc<Self> {
+        Arc::new(Self { reentered: Some(hold.clone()), ..Self::default() })
+    }
+
+    /// Passes the present and future requests of this node on to `child`, for as long as that exists.
+    pub(crate) fn add_child(&self, child: &Arc<Self>) {
+        let mut state = self.state.lock();
+        // Removing the ended calls only when the list is full keeps many concurrent calls from taking quadratic time.
+        if state.children.len() == state.children.capacity() {
+            state.children.retain(|child| child.strong_count() > 0);
+            let running = state.children.len();
+            state.children.reserve(running);
+        }
+        state.children.push(Arc::downgrade(child));
+        drop(state);
+        // A request that arrives from now on finds the child in the list.
+        if self.is_requested() {
+            child.inherit(self.operator_reason());
+        }
+    }
+
+    fn children(&self) -> Vec<Arc<Self>> {
+        self.state.lock().children.iter().filter_map(Weak::upgrade).collect()
+    }
 }
 
 /// Requests.
@@ -61,37 +95,10 @@ impl Stop {
 
     fn notify(&self) {
         self.token.cancel();
-        let nested: Vec<_> = self.state.lock().nested.iter().filter_map(Weak::upgrade).collect();
-        for call in &nested {
-            self.pass_on(call);
-        }
+        self.children().iter().for_each(|child| child.inherit(self.operator_reason()));
     }
 
-    fn pass_on(&self, call: &NestedStops) {
-        call.iter().for_each(|stop| stop.inherit(self.operator_reason()));
-    }
-
-    /// Makes a nested call inherit this hold's requests, unless it [saves a checkpoint](Self::is_winding_down).
-    pub(crate) fn add_nested(&self, call: &NestedStops) {
-        if self.is_winding_down() {
-            return;
-        }
-        let mut state = self.state.lock();
-        // Removing the ended calls only when the list is full keeps many concurrent calls from taking quadratic time.
-        if state.nested.len() == state.nested.capacity() {
-            state.nested.retain(|call| call.strong_count() > 0);
-            let running = state.nested.len();
-            state.nested.reserve(running);
-        }
-        state.nested.push(Arc::downgrade(call));
-        drop(state);
-        // A request that arrives from now on finds the call in the list.
-        if self.is_requested() {
-            self.pass_on(call);
-        }
-    }
-
-    fn is_requested(&self) -> bool {
+    pub(crate) fn is_requested(&self) -> bool {
         self.token.is_cancelled()
     }
 
@@ -118,27 +125,60 @@ impl Stop {
         let mut state = self.state.lock();
         state.is_checked = true;
         state.is_seen |= is_requested;
-        state.sightings += u64::from(is_requested);
-        is_requested.then(|| self.operator_reason().unwrap_or(CLOSING))
+        drop(state);
+        is_requested.then(|| {
+            self.count_sighting();
+            self.operator_reason().unwrap_or(CLOSING)
+        })
     }
 
-    /// Records that a nested call has stopped at a request. If this hold has a request too, its work has stopped as well.
+    /// Records that a nested call has stopped at a request. If this node has a request too, its work has stopped as well.
     pub(crate) fn note_stopped_call(&self) {
         if self.is_requested() {
-            self.state.lock().sightings += 1;
+            self.count_sighting();
         }
     }
 
-    pub(crate) fn is_checked(&self) -> bool {
-        self.state.lock().is_checked
-    }
-
-    /// Returns `true` if the work itself knows of a request. The calls that it starts from then on save its checkpoint.
-    pub(crate) fn is_winding_down(&self) -> bool {
-        self.state.lock().is_seen
+    fn count_sighting(&self) {
+        self.reentered.as_deref().unwrap_or(self).state.lock().sightings += 1;
     }
 
     pub(crate) fn sightings(&self) -> u64 {
         self.state.lock().sightings
+    }
+
+    /// Returns `true` if the work itself has seen a request.
+    pub(super) fn is_seen(&self) -> bool {
+        self.state.lock().is_seen
+    }
+
+    /// Returns `true` if the work has checked, or a nested call that is still running.
+    pub(super) fn is_checked(self: &Arc<Self>) -> bool {
+        self.first_checked().is_some()
+    }
+
+    fn first_checked(self: &Arc<Self>) -> Option<Arc<Self>> {
+        if self.state.lock().is_checked {
+            return Some(self.clone());
+        }
+        self.children().iter().find_map(Self::first_checked)
+    }
+
+    /// Records the end of this node's call, whose checks then no longer count for the enclosing work.
+    pub(crate) fn end_call(&self) {
+        self.state.lock().is_checked = false;
+        self.call_ended.notify_waiters();
+    }
+
+    /// Completes when there is a request for which no running work has checked.
+    pub(crate) async fn ignored(self: &Arc<Self>) {
+        self.requested().await;
+        while let Some(checked) = self.first_checked() {
+            // Created before the flag is read again, so that an end in between is not missed.
+            let ended = checked.call_ended.notified();
+            if checked.state.lock().is_checked {
+                ended.await;
+            }
+        }
     }
 }
