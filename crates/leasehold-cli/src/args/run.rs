@@ -67,8 +67,9 @@ const EXIT_CODES: &str = "  the job's  The job ran and held the lock throughout
 /// `run` retries the release for 30s, or until the lease ends. If the job has failed in a slot, `run` tries to record
 /// the failure for 30s or for one lease, whichever is shorter.
 ///
-/// After TERM, INT, HUP or QUIT, `run` gives up on both after about 2s, and the lock stays taken until its lease ends. If
-/// the server has a replica, `run` keeps retrying the release. A further signal ends these retries too.
+/// After TERM, INT, HUP or QUIT, `run` gives up on both if the server has accepted no connection for 2s. The lock then
+/// stays taken until its lease ends. If the server is only silent, or has a replica, `run` keeps retrying the release. A
+/// further signal ends these retries too.
 ///
 /// If the job has succeeded in a slot, `run` tries to record the success for as long as it holds the lock. A signal
 /// ends these retries, but not during their first second. If the server does not confirm the record, `run` logs a

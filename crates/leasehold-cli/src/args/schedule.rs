@@ -147,8 +147,8 @@ pub(crate) struct Retries {
 /// counts as failed, and `cron` logs a warning. To tell this from a signal by name, `cron` keeps an idle `cat` beside
 /// the job. On a system without `cat`, the run counts as failed in both cases.
 ///
-/// A server that is down delays the exit by about 2s. If it has a replica, `cron` retries a release for up to 30s. If the
-/// job has succeeded, `cron` tries to record that until the lease or --shutdown-grace ends.
+/// A server that is down delays the exit by about 2s. If it is only silent, or has a replica, `cron` retries a release for
+/// up to 30s. If the job has succeeded, `cron` tries to record that until the lease or --shutdown-grace ends.
 #[derive(clap::Args)]
 #[command(before_help = examples(&[
     (

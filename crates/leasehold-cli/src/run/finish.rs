@@ -62,7 +62,7 @@ impl Hold {
 
     /// Records the failure of the attempt, if any, and releases the lock. Returns the reason if it was lost while the job ran.
     ///
-    /// Both are retried during an outage. A shutdown closes the client, which soon gives up on a server without replicas.
+    /// Both are retried during an outage. A shutdown closes the client, which soon gives up on a dead server without replicas.
     /// A signal does not change the exit code, which belongs to the job.
     pub(super) async fn finish(
         self,

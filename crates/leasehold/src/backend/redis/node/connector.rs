@@ -72,6 +72,8 @@ pub(crate) struct Connector {
     pub(crate) trouble: Arc<Notify>,
     /// Notified when a push connection opens slowly, or the reply to its ping is overdue. Only a quorum waits for this.
     pub(crate) silence: Arc<Notify>,
+    /// Cancelled when the client begins to close, which also concerns the nodes that it opens later.
+    pub(crate) hurried: CancellationToken,
     /// A waiter has requested push messages.
     pub(crate) wants_push: Arc<AtomicBool>,
     pub(crate) witness: Arc<dyn Witness>,
@@ -93,6 +95,7 @@ impl Connector {
             rng: Arc::new(Rng::new(client.as_u64_pair().0)),
             trouble: Arc::default(),
             silence: Arc::default(),
+            hurried: CancellationToken::new(),
             wants_push: Arc::default(),
             witness: Arc::new(NoWitness),
         }
@@ -141,6 +144,7 @@ impl Connector {
             rng,
             trouble,
             silence,
+            hurried,
             wants_push,
             witness,
             ..
@@ -167,7 +171,7 @@ impl Connector {
             closed: CancellationToken::new(),
             kill_denied: AtomicBool::new(false),
             handshake_time: Mutex::default(),
-            downtime: Downtime::default(),
+            downtime: Downtime::new(hurried),
             reported,
             push: PushState::new(config.push, wants_push),
             channels: ShardChannels::default(),

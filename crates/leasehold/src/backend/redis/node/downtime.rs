@@ -14,7 +14,6 @@ use crate::backend::api::{BackendErrorKind, Result};
 use crate::backend::redis::conn::transport::Answer;
 use crate::base::Moment;
 
-#[derive(Default)]
 pub(super) struct Downtime {
     state: Mutex<State>,
     /// Cancelled when the client begins to close.
@@ -30,6 +29,10 @@ struct State {
 }
 
 impl Downtime {
+    pub(super) fn new(hurried: CancellationToken) -> Self {
+        Self { state: Mutex::default(), hurried }
+    }
+
     /// Returns since when the server has been down, provided that it has no open connection.
     pub(super) fn since(&self) -> Option<Moment> {
         let state = self.state.lock();

@@ -256,8 +256,7 @@ impl Backend for Router {
     }
 
     fn hurry_reconnects(&self) {
-        let primaries = self.routes.map.borrow().primaries();
-        primaries.iter().filter_map(|shard| shard.opened()).for_each(|node| node.hurry_reconnects());
+        self.routes.connector.hurried.cancel();
     }
 
     fn note_vanished_hold(&self, keys: &Keys) {
