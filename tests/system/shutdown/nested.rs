@@ -220,7 +220,14 @@ async fn a_call_that_reenters_is_stopped_if_it_sees_the_request_through_the_encl
     let store = Store::new();
     let client = store.client();
     let same = client.lock("outer").unwrap();
-    let work = async |held: Held| outcome(held.scope(same.run(|_| check_later(held.clone()))).await);
+    let other = client.lock("other").unwrap();
+    let work = async |held: Held| {
+        let reentered = async |_| {
+            held.stop_requested().await;
+            assert_eq!(outcome(Box::pin(other.run(check_later)).await), Ok(false), "this is a checkpoint");
+        };
+        outcome(Box::pin(held.scope(same.run(reentered))).await)
+    };
     assert_eq!(ask_during(&store, &client, work).await, (Err(ErrorKind::Stopped), true));
 }
 
@@ -266,4 +273,17 @@ async fn a_leader_that_never_checks_is_dropped_when_its_last_call_that_checks_re
         let lost = seconds_until(Instant::now(), async { assert_eq!(held.lost().await, reason) });
         assert_eq!(tokio::join!(Box::pin(request), lost).1, 5, "{reason:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn closing_drops_a_leader_that_runs_a_guard_in_its_own_scope() {
+    let client = Store::new().client();
+    let (election, inner) = (client.election("a").unwrap(), client.lock("inner").unwrap());
+    let lead = async |held: Held| {
+        let guard = inner.acquire().await?;
+        let own = guard.held();
+        Box::pin(held.scope(own.scope(guard.run(|_| pending::<()>())))).await?.into_output()
+    };
+    let closed = seconds_until(Instant::now(), close_during(&client, election.run("me", lead)));
+    assert_eq!(closed.await, 1);
 }

@@ -201,7 +201,7 @@ async fn a_watch_in_work_ends_only_after_the_hold() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_release_after_dropped_work_is_delayed_only_until_four_fifths_of_the_limit() {
+async fn the_release_after_dropped_work_is_not_delayed_beyond_the_limit() {
     let ms = Duration::from_millis;
     for (dropped_after, released_after) in [(1_000, 2_000), (3_100, 3_200), (3_500, 3_500)] {
         let store = Store::new();

@@ -170,7 +170,8 @@ impl Model {
                 }
             };
             // The work's own check falls into the first of two calls. That counts for a call of the same lock.
-            let mut shares_sighting = count == 2 && nested.way == Way::Reentry && report.checks.ends_with(&[true]);
+            let mut shares_sighting =
+                count == 2 && nested.way == Way::Reentry && report.checks.ends_with(&[true]);
             for _ in 0..count {
                 let mut nested = self.call(nested, inherited);
                 nested.is_stopped |= std::mem::take(&mut shares_sighting);
@@ -206,9 +207,9 @@ async fn random_trees_of_calls_follow_the_documented_rules() {
         let request = async {
             sleep(asked_at).await;
             if is_closing {
-                client.close_within(half_limit * 2).await
+                client.close_within(half_limit * 2).await;
             } else {
-                ask(&store.client(), "root").await
+                ask(&store.client(), "root").await;
             }
         };
         let (actual, ()) = join(run_call(client.clone(), root.clone(), None), Box::pin(request)).await;

@@ -25,7 +25,8 @@
 //!   could exit before the release is sent.
 //! - **[`Lock::run`] cannot interrupt its work.** The work should check [`Held::is_held`] between steps. If the
 //!   lock was lost meanwhile, the [`Done`](crate::Done) reports it.
-//! - **Closing ends the hold of a `run` or `once` at once,** unless its work has checked [`Held::is_stop_requested`].
+//! - **Closing ends the hold of a `run` or `once` at once,** unless its work or a running nested call has checked
+//!   [`Held::is_stop_requested`].
 //! - **A wait cannot be cancelled**, except by [`Client::close_within`] from another thread. Use
 //!   [`Lock::max_wait`] to bound it.
 //!

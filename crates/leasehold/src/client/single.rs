@@ -150,12 +150,13 @@ impl Client {
     /// A lock is never released while its work is executing or it has a guard, and the client renews it until then.
     /// **Release your own guards before this call,** or it waits for them until the limit.
     ///
-    /// The release after [dropped work](Lock::run#cancel-safety) is delayed only until 4/5 of `within`.
+    /// The release after [dropped work](Lock::run) is not delayed into the last 2 s, or the last fifth of `within`
+    /// if that is shorter.
     ///
     /// At the limit, the locks of unfinished work are left to expire. A guard without work still releases its lock when it is
     /// dropped. The client keeps its connections until then, but at most until that lease ends.
     ///
-    /// The client stops waiting for a server that has had no connection for 2 s, because new ones have failed before any reply.
+    /// The client stops waiting for a server that has had no connection for 2 s, because new ones have failed or gone unanswered.
     /// Its locks then stay taken until their leases expire. The client keeps waiting in these cases:
     ///
     /// - The server is only silent, or the client knows of a replica. Releases are then retried until the limit.

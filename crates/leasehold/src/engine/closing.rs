@@ -20,6 +20,9 @@ use crate::base::{Background, Moment};
 /// The most locks that the warning about a timeout names.
 const NAMED_LOCKS: usize = 3;
 
+/// The longest time before the limit in which no release is delayed.
+const TIME_FOR_RELEASES: Duration = Duration::from_secs(2);
+
 /// Closes the client, and gives up on the remaining work and releases after `within`.
 pub(crate) async fn close(driver: &Arc<Driver>, within: Duration) {
     // Closing cannot report an error, so a caller without a runtime uses the timers of the background thread.
@@ -50,7 +53,7 @@ async fn close_in_runtime(driver: &Arc<Driver>, within: Duration) {
         tokio::select! {
             biased;
             () = run_phases(driver, within) => {}
-            never = end_delays_after(context, start_of_last_phase(within)) => match never {},
+            never = end_delays_near(context, within) => match never {},
         }
     };
     if timeout(within, closing).await.is_err() && driver.mark_timed_out() {
@@ -63,8 +66,8 @@ fn start_of_last_phase(within: Duration) -> Duration {
 }
 
 /// Ends the delays of the releases after dropped work, because the locks would stay taken if they outlasted the limit.
-async fn end_delays_after(context: &Context, time: Duration) -> Infallible {
-    sleep(time).await;
+async fn end_delays_near(context: &Context, limit: Duration) -> Infallible {
+    sleep(start_of_last_phase(limit).max(limit.saturating_sub(TIME_FOR_RELEASES))).await;
     context.delays_ended.cancel();
     pending().await
 }
@@ -89,7 +92,7 @@ async fn run_phases(driver: &Driver, within: Duration) {
         () = context.cleanup.idle() => {}
         () = stopping.as_mut() => {}
     }
-    review_holds(context);
+    work::review_holds(context);
 
     wait_for_work(context, stopping).await;
     advance(context, Lifecycle::Stopping);
@@ -100,7 +103,7 @@ async fn run_phases(driver: &Driver, within: Duration) {
     context.calls.wait().await;
 
     // This ends the holds that work has acquired and left behind.
-    review_holds(context);
+    work::review_holds(context);
     // The release of each lost hold counts as unfinished, even if it must wait for a guard. So this also waits for the
     // guards, while their holds are still renewed.
     context.cleanup.idle().await;
@@ -121,7 +124,7 @@ async fn wait_for_work(context: &Context, mut end: Pin<&mut Sleep>) {
 
 fn advance(context: &Context, lifecycle: Lifecycle) {
     cancel_waits(context, lifecycle);
-    review_holds(context);
+    work::review_holds(context);
     // This comes last. Otherwise work that loops over a watch could return, and succeed, just before it loses its hold.
     if lifecycle == Lifecycle::Closed {
         let watches = context.watches.lock().close();
@@ -157,13 +160,6 @@ fn cancel_waits_for_dead_servers(context: &Context) {
 
 fn cancel_wait(context: &Context, owner: u64) {
     waitlist::transition(context, |waitlist| waitlist.cancel(context.owner_id(owner)));
-}
-
-fn review_holds(context: &Context) {
-    let records = context.table().held_records();
-    for record in records {
-        work::review_hold(context, &record);
-    }
 }
 
 async fn end_at_limit(driver: &Arc<Driver>, within: Duration) {

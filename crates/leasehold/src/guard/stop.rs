@@ -6,7 +6,7 @@ use futures_util::future::select_all;
 
 use super::held::Held;
 use super::multi::AllHeld;
-use crate::engine::Stop;
+use crate::engine::{EnclosingWork, Stop};
 
 /// # Requests to stop
 ///
@@ -78,7 +78,7 @@ impl Held {
     /// text, so escape it before printing it.
     #[must_use]
     pub fn stop_reason(&self) -> Option<&str> {
-        self.stop().check()
+        self.stop().check().inspect(|_| EnclosingWork::note_sighting(&self.record))
     }
 
     /// Returns the node through which this view receives requests to stop.

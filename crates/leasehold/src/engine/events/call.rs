@@ -110,7 +110,7 @@ impl RunningCall {
         };
         let (holds, asked): (Vec<_>, _) = views.map(|view| links.add_hold(view)).unzip();
         let work = enclosing.work_of(context.client_id).filter(|_| !is_loop).cloned();
-        let work = work.unwrap_or_else(|| new_work(context, kind, asked, &holds));
+        let work = work.unwrap_or_else(|| new_work(context, kind, asked));
         Self::new(context, holds, work, enclosing, links)
     }
 
@@ -118,22 +118,22 @@ impl RunningCall {
     pub(crate) fn begin_spawned(
         context: &Arc<Context>,
         views: impl Iterator<Item = HoldView>,
-        dropped_with: Vec<Arc<Stop>>,
+        mut dropped_with: Vec<Arc<Stop>>,
         start: &CallStart,
     ) -> Self {
         let mut enclosing = EnclosingWork::current();
         enclosing.clear_semaphores();
         let is_checkpoint = start.is_checkpoint_in(&enclosing);
-        let links = Links::new(if is_checkpoint { Vec::new() } else { dropped_with }, is_checkpoint);
+        dropped_with.retain(|stop| !(is_checkpoint && stop.is_requested()));
+        let links = Links::new(dropped_with, is_checkpoint);
         let (holds, asked): (Vec<_>, _) = views.map(|view| links.add_hold(view)).unzip();
-        let work =
-            new_work(context, WorkKind::Spawned, if is_checkpoint { Vec::new() } else { asked }, &holds);
+        let work = new_work(context, WorkKind::Spawned, if is_checkpoint { Vec::new() } else { asked });
         Self::new(context, holds, work, enclosing, links)
     }
 
     /// Keeps a hold of the caller's scope for a spawned task, without asking it to stop.
     pub(crate) fn keep_for_spawned(context: &Arc<Context>, record: &Arc<Record>) -> Self {
-        Self::keep(context, record, new_work(context, WorkKind::Spawned, Vec::new(), &[]))
+        Self::keep(context, record, new_work(context, WorkKind::Spawned, Vec::new()))
     }
 
     /// Keeps a hold for the enclosing work. Returns `None` outside work.
@@ -224,6 +224,7 @@ impl Drop for RunningCall {
         if !self.links.parents.is_empty() && self.is_stopped() {
             self.links.parents.iter().for_each(|parent| parent.note_stopped_call());
         }
+        let has_checked = self.context.is_closing() && self.holds.iter().any(|hold| hold.stop().is_checked());
         let is_linked = |hold: &&CallHold| self.links.node.is_some() || hold.reentry.is_some();
         self.holds.iter().filter(is_linked).for_each(|hold| hold.stop().end_call());
         self.work.end_call();
@@ -233,15 +234,15 @@ impl Drop for RunningCall {
         for hold in &self.holds {
             work::end_call(&self.context, &hold.record, &self.work);
         }
-        // This call may have been the last of its work that has checked for a request.
-        if self.context.is_closing() {
-            self.work.holds_kept_by_checks().for_each(|record| work::review_hold(&self.context, &record));
+        // The work has relied on this call's check, so its other holds must end now.
+        if has_checked && self.work.lacks_check() {
+            work::review_holds(&self.context);
         }
     }
 }
 
-fn new_work(context: &Context, kind: WorkKind, asked: Vec<Arc<Stop>>, holds: &[CallHold]) -> Arc<Work> {
-    Arc::new(Work::new(context.client_id, kind, asked, holds.iter().map(|hold| &hold.record)))
+fn new_work(context: &Context, kind: WorkKind, asked: Vec<Arc<Stop>>) -> Arc<Work> {
+    Arc::new(Work::new(context.client_id, kind, asked))
 }
 
 /// Tells the enclosing work that the spawned work for which it has waited has stopped at a request.

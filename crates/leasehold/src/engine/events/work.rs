@@ -17,6 +17,13 @@ pub(crate) fn ask_to_stop(context: &Context, record: &Record) {
     record.relying_work().iter().for_each(|work| work.ask_to_stop_in(lifecycle));
 }
 
+pub(crate) fn review_holds(context: &Context) {
+    let records = context.table().held_records();
+    for record in records {
+        review_hold(context, &record);
+    }
+}
+
 /// Applies the client's phase of closing to a hold. Unless work keeps the hold, its users see the loss at once, but the
 /// lock stays until its work and its last guard are gone.
 pub(crate) fn review_hold(context: &Context, record: &Record) {

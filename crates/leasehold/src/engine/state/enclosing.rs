@@ -80,6 +80,16 @@ impl EnclosingWork {
         &self.stops
     }
 
+    /// Records that the current work has seen a request to `record`. A call that has re-entered that hold may have used the
+    /// `Held` of the enclosing work for this.
+    pub(crate) fn note_sighting(record: &Record) {
+        CURRENT.with_borrow(|current| {
+            for stop in &current.stops {
+                stop.note_sighting_through(record.stop());
+            }
+        });
+    }
+
     /// Makes the innermost call one that is a part of `work`, and whose holds have `stops`.
     pub(crate) fn enter_call(&mut self, work: Arc<Work>, stops: Vec<Arc<Stop>>, is_checkpoint: bool) {
         self.set_work(work);

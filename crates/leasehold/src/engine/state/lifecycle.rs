@@ -1,12 +1,11 @@
 //! The phases of closing, and what each means for running work. `engine/closing` moves a client through them.
 
+use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
-use std::sync::{Arc, Weak};
 
 use uuid::Uuid;
 
-use super::record::Record;
 use super::stop::Stop;
 
 /// How far a client has got with closing.
@@ -50,14 +49,6 @@ pub(crate) enum WorkKind {
     Spawned,
 }
 
-impl WorkKind {
-    /// Returns `true` if closing waits for such work only if it checks for a request. It is often a loop that only the loss of its
-    /// hold ends.
-    fn must_check(self) -> bool {
-        matches!(self, Self::Blocking | Self::Leader)
-    }
-}
-
 /// The work of an outermost call, together with the calls nested in it. Closing treats them all alike.
 #[derive(Debug)]
 pub(crate) struct Work {
@@ -65,25 +56,13 @@ pub(crate) struct Work {
     kind: WorkKind,
     /// The holds that closing asks to stop. They pass the request on to the nested calls.
     stops: Vec<Arc<Stop>>,
-    /// The holds that the work keeps during closing only while it checks for a request.
-    kept_by_checks: Vec<Weak<Record>>,
     /// The number of its calls that are running.
     calls: AtomicUsize,
 }
 
 impl Work {
-    pub(crate) fn new<'a>(
-        client: Uuid,
-        kind: WorkKind,
-        stops: Vec<Arc<Stop>>,
-        records: impl Iterator<Item = &'a Arc<Record>>,
-    ) -> Self {
-        let kept_by_checks = records.filter(|_| kind.must_check()).map(Arc::downgrade).collect();
-        Self { client, kind, stops, kept_by_checks, calls: AtomicUsize::new(0) }
-    }
-
-    pub(crate) fn holds_kept_by_checks(&self) -> impl Iterator<Item = Arc<Record>> {
-        self.kept_by_checks.iter().filter_map(Weak::upgrade)
+    pub(crate) fn new(client: Uuid, kind: WorkKind, stops: Vec<Arc<Stop>>) -> Self {
+        Self { client, kind, stops, calls: AtomicUsize::new(0) }
     }
 
     pub(crate) fn begin_call(&self) {
@@ -104,8 +83,14 @@ impl Work {
             && match (self.kind, lifecycle) {
                 (_, Lifecycle::Open) | (WorkKind::Spawned, _) => true,
                 (_, Lifecycle::Closed) => false,
-                (kind, _) => !kind.must_check() || self.stops.iter().any(Stop::is_checked),
+                _ => !self.lacks_check(),
             }
+    }
+
+    /// Returns `true` if closing does not wait for the work, because it does not check for a request. A leader or blocking work
+    /// is often a loop that only the loss of its hold ends.
+    pub(crate) fn lacks_check(&self) -> bool {
+        matches!(self.kind, WorkKind::Blocking | WorkKind::Leader) && !self.stops.iter().any(Stop::is_checked)
     }
 
     /// Returns `true` if closing lets the work run for a while before it asks it to stop.

@@ -6,6 +6,7 @@
 //! Each hold has a node, and so has each call that re-enters a hold. `events/call` links the nodes when a call begins. A request
 //! reaches all descendants of its node.
 
+use std::collections::HashSet;
 use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::Mutex;
@@ -147,21 +148,36 @@ impl Stop {
         self.state.lock().sightings
     }
 
+    /// Records that the work of this node has seen a request through any view of `hold`, if it has re-entered that hold.
+    pub(super) fn note_sighting_through(&self, hold: &Arc<Self>) {
+        if self.reentered.as_ref().is_some_and(|reentered| Arc::ptr_eq(reentered, hold)) {
+            self.state.lock().is_seen = true;
+        }
+    }
+
     /// Returns `true` if the work itself has seen a request.
     pub(super) fn is_seen(&self) -> bool {
         self.state.lock().is_seen
     }
 
     /// Returns `true` if the work has checked, or a nested call that is still running.
-    pub(super) fn is_checked(self: &Arc<Self>) -> bool {
+    pub(crate) fn is_checked(self: &Arc<Self>) -> bool {
         self.first_checked().is_some()
     }
 
     fn first_checked(self: &Arc<Self>) -> Option<Arc<Self>> {
-        if self.state.lock().is_checked {
-            return Some(self.clone());
+        let mut unvisited = vec![self.clone()];
+        // A guard that runs work inside its own scope makes its node its own descendant.
+        let mut visited = HashSet::new();
+        while let Some(node) = unvisited.pop() {
+            if node.state.lock().is_checked {
+                return Some(node);
+            }
+            if visited.insert(Arc::as_ptr(&node)) {
+                unvisited.extend(node.children());
+            }
         }
-        self.children().iter().find_map(Self::first_checked)
+        None
     }
 
     /// Records the end of this node's call, whose checks then no longer count for the enclosing work.
