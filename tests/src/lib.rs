@@ -142,6 +142,12 @@ pub fn test_size<T>(small: T, large: T) -> T {
     if is_full_run() || std::env::var_os("CI").is_some() { large } else { small }
 }
 
+/// Returns `true` if a try has discarded each hold that it got, or has found such a hold before its release.
+fn is_too_late_for_lease(error: &leasehold::Error) -> bool {
+    let message = error.to_string();
+    message.contains("use a longer lease") || message.contains("an earlier attempt of this call")
+}
+
 /// Acquires a lock that is expected to be free.
 ///
 /// # Panics
@@ -149,10 +155,8 @@ pub fn test_size<T>(small: T, large: T) -> T {
 /// If the lock is busy or the request fails.
 pub async fn acquire_free(lock: &Lock) -> Guard {
     let attempt = match lock.no_wait().acquire().await {
-        // On a busy machine, several replies in a row can be too late for a short lease. A wait keeps trying.
-        Err(error) if error.to_string().contains("use a longer lease") => {
-            lock.max_wait(Duration::from_secs(30)).acquire().await
-        }
+        // On a busy machine, replies can be too late for a short lease. A wait keeps trying.
+        Err(error) if is_too_late_for_lease(&error) => lock.max_wait(Duration::from_secs(30)).acquire().await,
         attempt => attempt,
     };
     attempt.unwrap_or_else(|error| panic!("{error}"))
