@@ -14,7 +14,7 @@ use super::single::Guard;
 use super::spawn::{spawn, while_scope_is_held};
 use super::work::{Executing, while_held};
 use crate::base::LostReason;
-use crate::engine::{self, HoldView, IfAbandoned, RunningCall, WorkKind};
+use crate::engine::{self, IfAbandoned, RunningCall, WorkKind};
 use crate::types::{Done, Error};
 
 /// # Running work
@@ -153,7 +153,7 @@ impl Guard {
 
     pub(crate) fn begin_call(&mut self, kind: WorkKind) -> RunningCall {
         let start = self.take_call_start();
-        let call = RunningCall::begin(&self.driver.context, iter::once(view_of(self)), kind, &start);
+        let call = RunningCall::begin(&self.driver.context, iter::once(self.view()), kind, &start);
         self.enter_call(&call);
         call
     }
@@ -229,7 +229,7 @@ impl AllGuard {
         let start = self.take_call_start();
         // All of the locks belong to one client.
         let call =
-            RunningCall::begin(&self.guards()[0].driver.context, self.holds().map(view_of), kind, &start);
+            RunningCall::begin(&self.guards()[0].driver.context, self.holds().map(Held::view), kind, &start);
         self.enter_call(&call);
         call
     }
@@ -241,10 +241,6 @@ impl AllGuard {
     pub(crate) fn scope_of_work(&self, call: &RunningCall) -> Scope {
         scope_of_work(self.guards(), call)
     }
-}
-
-pub(super) fn view_of(held: &Held) -> HoldView {
-    (held.record.clone(), held.stop().clone())
 }
 
 /// Returns the scope in which the work of `guards` runs.

@@ -15,7 +15,6 @@ use tracing::{Instrument as _, Span, error, warn};
 
 use super::held::Held;
 use super::multi::AllHeld;
-use super::run::view_of;
 use super::scope::{self, Scope};
 use super::single::Guard;
 use super::turn::Turn;
@@ -90,7 +89,7 @@ where
 fn begin_call(holds: &[Held], scope: &Scope, start: &CallStart) -> RunningCall {
     let explicit = scope.clone().into_explicit_holds().map(|held| held.stop().clone()).collect();
     let mut call =
-        RunningCall::begin_spawned(&holds[0].driver.context, holds.iter().map(view_of), explicit, start);
+        RunningCall::begin_spawned(&holds[0].driver.context, holds.iter().map(Held::view), explicit, start);
     // The scope can have holds of other clients.
     scope.holds().for_each(|held| call.join_work_under(&held.record));
     call

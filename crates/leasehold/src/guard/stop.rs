@@ -6,7 +6,7 @@ use futures_util::future::select_all;
 
 use super::held::Held;
 use super::multi::AllHeld;
-use crate::engine::{EnclosingWork, Stop};
+use crate::engine::{EnclosingWork, HoldView, Stop};
 
 /// # Requests to stop
 ///
@@ -84,6 +84,10 @@ impl Held {
     /// Returns the node through which this view receives requests to stop.
     pub(crate) fn stop(&self) -> &Arc<Stop> {
         self.reentry_stop.as_ref().unwrap_or_else(|| self.record.stop())
+    }
+
+    pub(super) fn view(&self) -> HoldView {
+        (self.record.clone(), self.stop().clone())
     }
 }
 

@@ -9,10 +9,8 @@ use std::future::pending;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use super::state::NodeState;
 use crate::backend::api::{BackendErrorKind, Result};
-use crate::backend::redis::conn::transport::Answer;
-use crate::base::Moment;
+use crate::base::{Clock, Moment};
 
 pub(super) struct Downtime {
     state: Mutex<State>,
@@ -50,38 +48,38 @@ impl Downtime {
     pub(super) async fn until_hurried(&self) {
         self.hurried.cancelled().await;
     }
-}
 
-/// Runs a connection attempt, and records what it shows about the server.
-pub(super) async fn observe<T>(node: &NodeState, attempt: impl Future<Output = Result<T>>) -> Result<T> {
-    let mut handshake = None;
-    let result = tokio::select! {
-        biased;
-        result = attempt => result,
-        never = detect_handshake(node, &mut handshake) => match never {},
-    };
-    let is_down = result.as_ref().is_err_and(|error| match error.kind {
-        BackendErrorKind::Unavailable => true,
-        BackendErrorKind::TimedOut => handshake.is_none(),
-        _ => false,
-    });
-    let mut state = node.downtime.state.lock();
-    state.since = is_down.then(|| state.since.unwrap_or_else(|| node.clock.now()));
-    drop(state);
-    result
-}
-
-/// Sets `handshake` once the client is closing and the host accepts a connection. fred does not report whether an attempt has
-/// got that far, so this opens a connection of its own.
-async fn detect_handshake<'a>(node: &'a NodeState, handshake: &mut Option<Handshake<'a>>) -> Infallible {
-    node.downtime.until_hurried().await;
-    let is_accepted = match node.endpoint.tcp_server() {
-        Some(server) => node.dialer.probe(server, node.attempt_limit()).await == Some(Answer::Accepted),
-        // A Unix socket accepts or refuses at once.
-        None => true,
-    };
-    *handshake = is_accepted.then(|| Handshake::begin(&node.downtime));
-    pending().await
+    /// Runs a connection attempt, and records what it shows about the server.
+    ///
+    /// fred does not report whether an attempt has reached the handshake. A closing client therefore also polls `host_accepts`,
+    /// which opens a connection of its own.
+    pub(super) async fn observe<T>(
+        &self,
+        clock: &Clock,
+        attempt: impl Future<Output = Result<T>>,
+        host_accepts: impl Future<Output = bool>,
+    ) -> Result<T> {
+        let mut handshake = None;
+        let detect_handshake = async {
+            self.until_hurried().await;
+            handshake = host_accepts.await.then(|| Handshake::begin(self));
+            pending::<Infallible>().await
+        };
+        let result = tokio::select! {
+            biased;
+            result = attempt => result,
+            never = detect_handshake => match never {},
+        };
+        let is_down = result.as_ref().is_err_and(|error| match error.kind {
+            BackendErrorKind::Unavailable => true,
+            BackendErrorKind::TimedOut => handshake.is_none(),
+            _ => false,
+        });
+        let mut state = self.state.lock();
+        state.since = is_down.then(|| state.since.unwrap_or_else(|| clock.now()));
+        drop(state);
+        result
+    }
 }
 
 struct Handshake<'a>(&'a Downtime);

@@ -36,3 +36,10 @@ pub(super) async fn answer_after_silence(state: &NodeState) -> Option<Answer> {
         next_probe.await;
     }
 }
+
+/// Returns `true` if the host accepts a connection.
+pub(super) async fn host_accepts(state: &NodeState) -> bool {
+    // A Unix socket refuses at once, so an attempt that is still running has been accepted.
+    let Some(server) = state.endpoint.tcp_server() else { return true };
+    state.dialer.probe(server, state.attempt_limit()).await == Some(Answer::Accepted)
+}

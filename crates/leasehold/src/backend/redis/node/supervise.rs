@@ -11,7 +11,7 @@
 //! - At most three attempts run in parallel. The next starts after 2 to 3 s if a connection has stalled, and otherwise
 //!   after 6 to 9 s. After a refused attempt, which suggests a restart, it starts after 10 to 15 s.
 //! - If the host has stopped answering altogether, one more attempt starts as soon as it [answers again](reachability).
-//! - A closing client has little time, so it shortens the delay while the server is [down](downtime).
+//! - A closing client has little time, so it shortens the delay while the server is [down](super::downtime).
 //!
 //! The same task keeps a connection for fenced commands open. [`Role::Fence`] lists the differences.
 
@@ -29,8 +29,8 @@ use tracing::{debug, warn};
 
 use super::destination::Destination;
 use super::fence_calls::FenceCalls;
+use super::reachability;
 use super::state::NodeState;
-use super::{downtime, reachability};
 use crate::backend::api::{BackendErrorKind, Result};
 use crate::backend::redis::codec::error::{ends_connection, is_reply};
 use crate::backend::redis::conn::redial::{Redial, SHORT_LIFE};
@@ -328,7 +328,11 @@ impl Supervisor<'_> {
             }
             let started = Instant::now();
             let attempt = Box::pin(self.attempt());
-            let result = if is_outage { downtime::observe(state, attempt).await } else { attempt.await };
+            let result = if is_outage {
+                state.downtime.observe(&state.clock, attempt, reachability::host_accepts(state)).await
+            } else {
+                attempt.await
+            };
             (result, started)
         };
         let max_attempts = if self.link == Link::Background { MAX_ATTEMPTS } else { 1 };
