@@ -8,7 +8,7 @@ use leasehold_testkit::{Admin, Builder, Server, eventually, scale_timeout};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
 use leasehold_tests::{acquire_free, client, client_builder, ms, wait_for_waiters};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::TIMEOUT;
 
@@ -174,6 +174,25 @@ async fn fault_f35_connection_limit_is_reached() {
         setup.command("CONFIG SET maxclients 1000").await;
     })
     .await;
+}
+
+#[tokio::test]
+async fn closing_waits_for_a_server_at_its_connection_limit() {
+    let server = Server::dedicated().await;
+    let mut setup = Setup { admin: server.admin().await, client: client(&server).await, server };
+    let client = setup.client.clone();
+    let guard = client.lock("a").unwrap().acquire().await.unwrap();
+    setup.command("CONFIG SET maxclients 1").await;
+    setup.command(&format!("CLIENT KILL USER {}", setup.server.user())).await;
+    drop(guard);
+    let raise_limit = async {
+        // A closing client gives up on a server that is down after 2 s.
+        sleep(ms(3_000)).await;
+        setup.command("CONFIG SET maxclients 1000").await;
+    };
+    tokio::join!(client.close_within(ms(30_000)), raise_limit);
+    let lock = leasehold_tests::client(&setup.server).await.lock("a").unwrap();
+    assert!(lock.inspect().await.unwrap().is_free());
 }
 
 #[tokio::test]

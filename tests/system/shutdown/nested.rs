@@ -207,7 +207,8 @@ async fn a_call_that_reenters_is_a_checkpoint_only_after_the_enclosing_work_itse
     let same = client.lock("outer").unwrap();
     let work = async |held: Held| {
         let call = async || outcome(Box::pin(held.scope(same.run(check_later))).await);
-        let (first, second) = (call().await, call().await);
+        let first = call().await;
+        let second = call().await;
         assert!(held.is_stop_requested());
         [first, second, call().await]
     };
@@ -234,7 +235,8 @@ async fn a_call_that_reenters_is_stopped_if_it_sees_the_request_through_the_encl
 #[tokio::test(start_paused = true)]
 async fn the_work_of_a_multi_lock_saves_a_checkpoint_during_closing() {
     let client = Store::new().client();
-    let (all, inner) = (client.all(["a", "b"]).unwrap(), client.lock("inner").unwrap());
+    let all = client.all(["a", "b"]).unwrap();
+    let inner = client.lock("inner").unwrap();
     let work = async |all: AllHeld| {
         all.stop_requested().await;
         outcome(inner.run(check_later).await)
@@ -247,10 +249,12 @@ async fn a_leader_that_never_checks_is_dropped_when_its_last_call_that_checks_re
     for (is_closing, reason) in [(true, LostReason::Closed), (false, LostReason::SteppedDown)] {
         let store = Store::new();
         let client = store.client();
-        let (election, leader_client) = (client.election("a").unwrap(), client.clone());
+        let election = client.election("a").unwrap();
+        let leader_client = client.clone();
         let (started, mut has_started) = mpsc::unbounded_channel();
         let lead = move |held: Held| {
-            let (client, started) = (leader_client.clone(), started.clone());
+            let client = leader_client.clone();
+            let started = started.clone();
             async move {
                 let clean_up = async |name, seconds: u32| {
                     let work = async |held: Held| {
@@ -278,7 +282,8 @@ async fn a_leader_that_never_checks_is_dropped_when_its_last_call_that_checks_re
 #[tokio::test(start_paused = true)]
 async fn closing_drops_a_leader_that_runs_a_guard_in_its_own_scope() {
     let client = Store::new().client();
-    let (election, inner) = (client.election("a").unwrap(), client.lock("inner").unwrap());
+    let election = client.election("a").unwrap();
+    let inner = client.lock("inner").unwrap();
     let lead = async |held: Held| {
         let guard = inner.acquire().await?;
         let own = guard.held();

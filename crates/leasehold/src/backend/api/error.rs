@@ -16,6 +16,8 @@ pub(crate) struct BackendError {
     pub(crate) message: String,
     /// `false` only if the request certainly had no effect.
     pub(crate) may_have_run: bool,
+    /// The server has sent this error as a reply.
+    pub(crate) is_reply: bool,
     /// Set if the request did not run because it was sent to the wrong server.
     pub(crate) redirect: Option<Box<Redirect>>,
     pub(crate) detail: Option<Detail>,
@@ -73,12 +75,12 @@ pub(crate) enum BackendErrorKind {
 impl BackendError {
     /// Creates an error for a request that certainly had no effect.
     pub(crate) fn not_applied(kind: BackendErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into(), may_have_run: false, redirect: None, detail: None }
+        Self { may_have_run: false, ..Self::maybe_applied(kind, message) }
     }
 
     /// Creates an error for a request whose outcome is unknown.
     pub(crate) fn maybe_applied(kind: BackendErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into(), may_have_run: true, redirect: None, detail: None }
+        Self { kind, message: message.into(), may_have_run: true, is_reply: false, redirect: None, detail: None }
     }
 
     pub(crate) fn closed() -> Self {

@@ -282,7 +282,8 @@ fn a_host_that_vanishes_after_its_server_has_ended_delays_closing_by_two_seconds
 fn work_that_has_not_been_asked_to_stop_outlasts_an_outage() {
     Scene::run(Layout::Standalone, async |mut scene| {
         let peer = connect(&scene, "service").await;
-        let (outer, nested) = (peer.client().lock("a").unwrap(), peer.client().lock("b").unwrap());
+        let outer = peer.client().lock("a").unwrap();
+        let nested = peer.client().lock("b").unwrap();
         let work = async move |_| {
             sleep(SECOND).await;
             nested.run(async |_| ()).await?.into_output()

@@ -206,7 +206,7 @@ impl ErrorDecoder {
             message = format!("{message}; {advice}");
         }
         let redirect = cluster::redirect(reply).map(Box::new);
-        Some(BackendError { kind, message, may_have_run, redirect, detail: None })
+        Some(BackendError { kind, message, may_have_run, is_reply: true, redirect, detail: None })
     }
 
     /// Converts the errors whose message is the same for a command and a connection attempt.

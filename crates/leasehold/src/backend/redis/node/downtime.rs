@@ -71,7 +71,8 @@ impl Downtime {
             never = detect_handshake => match never {},
         };
         let is_down = result.as_ref().is_err_and(|error| match error.kind {
-            BackendErrorKind::Unavailable => true,
+            // A server at its limit of connections replies before it closes a new one.
+            BackendErrorKind::Unavailable => !error.is_reply,
             BackendErrorKind::TimedOut => handshake.is_none(),
             _ => false,
         });
