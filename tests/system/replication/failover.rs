@@ -56,6 +56,8 @@ async fn a_lagging_replica_is_promoted(deployment: Option<Deployment>) {
     deployment.link().pause(Direction::Both);
     deployment.replace_primary().await;
     let second_run = run_job(&rival).await;
+    // Behind one address, the young replica looks like a restarted server. The pause for that is as long as the attempts of a try.
+    eventually("the rival is ready", TIMEOUT, async || rival.health().await.is_ready()).await;
     let attempt = rival.lock(&name("held")).unwrap().no_wait().acquire().await;
     let is_busy = attempt.as_ref().is_err_and(|error| error.busy().is_some());
     assert!(is_busy && matches!(second_run, Once::AlreadyDone(_)), "{attempt:?}, {second_run:?}");
