@@ -20,6 +20,7 @@ mod replica_pairs;
 mod sale;
 mod server_cost;
 mod suite;
+mod tries;
 mod waiting;
 
 use std::pin::Pin;
@@ -57,13 +58,14 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 17] = [
+pub(crate) const BENCHMARKS: [Benchmark; 18] = [
     Benchmark::new("peers_delayed", 310, |results| Box::pin(peers::delayed(results))).installing(),
     Benchmark::new("peers_loopback", 280, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
     Benchmark::new("failover", 160, |results| Box::pin(failover::measure(results))).beside(&failover::PEERS),
     Benchmark::new("overload", 60, |results| Box::pin(overload::measure(results))).beside(&overload::PEERS),
     Benchmark::new("arrivals", 45, |results| Box::pin(arrivals::measure(results))).beside(&arrivals::PEERS),
+    Benchmark::new("tries", 110, |results| Box::pin(tries::measure(results))).beside(&tries::PEERS),
     Benchmark::new("fleets", 120, |results| Box::pin(fleets::measure(results))).beside(&fleets::PEERS),
     Benchmark::new("orders", 320, |results| Box::pin(orders::measure(results))).beside(&orders::PEERS),
     Benchmark::new("server_cost", 160, |results| Box::pin(server_cost::measure(results)))

@@ -90,6 +90,8 @@ const TARGETS: &[Target] = &[
         HOT_HOLDS,
     )
     .cause("The clients run out of CPU time."),
+    Target::new("Sustained tries for one lock", ["sustained tries", OWN, "Sustained tries"], AtLeast(2.0))
+        .versus("rslock"),
     Target::new("Memory of four clients", [ORDERS, "leasehold, 1,000", "Peak memory"], AtMost(1.0))
         .versus("rslock, 1,000")
         .cause(LISTED),

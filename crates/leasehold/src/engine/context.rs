@@ -15,7 +15,8 @@ use uuid::Uuid;
 use super::shutdown::ShutdownHooks;
 use super::state::{
     CleanupQueue, Crowds, EnclosingWork, HoldEnding, InFlight, Lateness, PendingReleases, ReleaseDelays,
-    ReleaseJob, ReleaseKind, ReportedOutage, RequestKind, RequestLimits, Table, UnservedCall, Watches, Work,
+    ReleaseJob, ReleaseKind, ReportedOutage, RequestKind, RequestLimits, SharedTries, Table, UnservedCall,
+    Watches, Work,
 };
 use crate::backend::api::{Admit, Backend, BackendError, Priority};
 use crate::base::backstop::Backstop;
@@ -71,6 +72,8 @@ pub(crate) struct Context {
     pub(super) wake_share_check: Notify,
     /// The calls that wait in the client, because their lock is hot.
     pub(super) crowds: Crowds,
+    /// The tries that wait for the request of another.
+    pub(crate) tries: SharedTries,
     /// The locks whose state callers follow without acquiring them. The watch task reads them from the server.
     pub(super) watches: Mutex<Watches>,
     /// How late the renewal timer has recently fired, which `margin` allows for.
@@ -136,6 +139,7 @@ impl Context {
             wake_watch: Notify::new(),
             wake_share_check: Notify::new(),
             crowds: Crowds::default(),
+            tries: SharedTries::default(),
             watches: Mutex::default(),
             lateness: Mutex::default(),
             abandoned_work: Mutex::default(),

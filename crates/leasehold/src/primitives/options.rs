@@ -40,7 +40,7 @@ impl Lock {
     /// Overload therefore costs waiting time and not throughput, but a call can end after its limit:
     ///
     /// - A connected client returns at most four round trips later, or five on a quorum. A multi-lock needs one more for
-    ///   each remaining lock.
+    ///   each remaining lock, and [concurrent calls](Self::no_wait) with a limit of zero can need one more too.
     /// - A server that does not reply extends the call by at most 0.5 s and five round trips, plus the
     ///   [acknowledgement's timeout](crate::Ack::timeout) if the count of replicas is fixed. The 0.5 s do not include time in
     ///   which the caller's runtime is blocked or short of CPU time.
@@ -93,6 +93,10 @@ impl Lock {
     /// stall of the server. It waits as long for an overloaded server. After a timeout on the same name, it first waits
     /// up to one more command timeout for the cleanup of that call. A caller with a deadline should use
     /// [`max_wait`](Self::max_wait) instead, also with zero. Both wait for a server that has only just started.
+    ///
+    /// A client's concurrent calls for one exclusive lock share their requests, also with a `max_wait` of zero. A call that begins
+    /// during a request waits for the next one, so a hold that had already ended cannot refuse it. That wait normally takes a round
+    /// trip, or 100 ms if that is less. It counts towards the time of the three attempts.
     #[doc(alias("try_lock", "tryLock"))]
     #[must_use = "this returns a new handle and leaves the original unchanged"]
     pub fn no_wait(&self) -> Self {

@@ -8,7 +8,7 @@ use crate::base::{OwnerId, ServerTime, holder_info};
 /// Describes why a lock was not acquired: its holder, the remaining lease, and the position in the queue.
 ///
 /// It comes from [`Error::busy`](crate::Error::busy), and is intended for logs and messages. It describes the moment at
-/// which the call gave up, as the server reported it.
+/// which the call gave up.
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

@@ -28,11 +28,11 @@ async fn a_large_string_at_the_counter_is_neither_read_nor_changed() {
 async fn try_counter_users(client: &Client) {
     client.semaphore("a", 2).unwrap().no_wait().acquire().await.unwrap_err();
     client.all(["a", "b"]).unwrap().no_wait().acquire().await.unwrap_err();
-    // Enough concurrent calls to be sent as a batch.
+    // Enough concurrent calls to be sent as a batch. With `no_wait`, they would share one request.
     let mut tries = tokio::task::JoinSet::new();
     for _ in 0..32 {
         let lock = client.lock("a").unwrap();
-        tries.spawn(async move { lock.no_wait().acquire().await.unwrap_err() });
+        tries.spawn(async move { lock.acquire().await.unwrap_err() });
     }
     tries.join_all().await;
 }

@@ -80,7 +80,14 @@ impl BackendError {
 
     /// Creates an error for a request whose outcome is unknown.
     pub(crate) fn maybe_applied(kind: BackendErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into(), may_have_run: true, is_reply: false, redirect: None, detail: None }
+        Self {
+            kind,
+            message: message.into(),
+            may_have_run: true,
+            is_reply: false,
+            redirect: None,
+            detail: None,
+        }
     }
 
     pub(crate) fn closed() -> Self {

@@ -9,7 +9,7 @@ use std::pin::Pin;
 use futures_util::future::BoxFuture;
 use tokio::task::futures::TaskLocalFuture;
 
-use super::retry::MAX_ATTEMPTS;
+use super::retry::time_of_attempts;
 use crate::backend::api::{Admit, BackendError, BackendErrorKind, Priority};
 use crate::base::{Arrival, Moment, metrics};
 use crate::engine::context::Context;
@@ -79,12 +79,30 @@ impl<'a> CallAdmission<'a> {
 
     /// Limits the wait for room to the time that the call's attempts would take if the server did not reply.
     pub(super) fn limit_to_attempts(&mut self) {
-        self.gives_up_at =
-            self.arrival.at + self.context.settings.command_timeout.saturating_mul(MAX_ATTEMPTS);
+        self.gives_up_at = self.arrival.at + time_of_attempts(self.context);
     }
 
     pub(super) fn is_admitted(&self) -> bool {
         self.is_admitted
+    }
+
+    /// Returns `true` if the call's next request precedes new calls.
+    pub(super) fn is_continuation(&self) -> bool {
+        self.is_admitted || enclosing() == Some(Enclosing::Admitted)
+    }
+
+    /// Records that the call begins to wait for the request of another. During an outage, it would have waited anyway.
+    pub(super) fn begin_following(&mut self) {
+        let timeout = self.context.settings.command_timeout;
+        self.has_waited = self.context.backend.ready_to_acquire(&self.spec.keys, timeout).is_some();
+    }
+
+    /// Treats the request of the other call as this call's own.
+    pub(super) fn end_following(&mut self, was_sent: bool) {
+        self.has_waited = true;
+        if was_sent {
+            self.note_admitted();
+        }
     }
 
     /// Waits for a connection during an outage, and for the end of the pause after a restart. Callers do this before they
@@ -104,8 +122,7 @@ impl<'a> CallAdmission<'a> {
 
     /// Returns `true` if the window has room, in which case the caller must send its request at once.
     pub(super) fn try_admit(&mut self) -> bool {
-        let is_continuation = self.is_admitted || enclosing() == Some(Enclosing::Admitted);
-        let priority = if is_continuation { Priority::Continuation } else { Priority::New };
+        let priority = if self.is_continuation() { Priority::Continuation } else { Priority::New };
         let has_room = self.context.backend.try_admit(&self.spec.keys, priority);
         if has_room {
             self.note_admitted();

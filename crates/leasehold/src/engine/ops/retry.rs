@@ -11,7 +11,12 @@ use crate::engine::context::Context;
 use crate::types::{Error, Phase};
 
 /// How often a request is attempted before its error is returned to the caller.
-pub(super) const MAX_ATTEMPTS: u32 = 3;
+const MAX_ATTEMPTS: u32 = 3;
+
+/// Returns how long the attempts of a request take if the server does not reply, without the delays between them.
+pub(super) fn time_of_attempts(context: &Context) -> Duration {
+    context.settings.command_timeout.saturating_mul(MAX_ATTEMPTS)
+}
 
 /// Whether another attempt may follow attempt number `attempt`, counted from zero.
 pub(crate) fn may_retry(attempt: u32) -> bool {

@@ -10,6 +10,7 @@ mod rechecks;
 mod releases;
 mod retries;
 pub(super) mod rig;
+mod shared_tries;
 mod unpolled;
 mod waiting;
 mod withdrawals;

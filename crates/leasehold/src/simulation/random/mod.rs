@@ -15,6 +15,7 @@ mod steps;
 mod stops;
 mod surge;
 mod traffic;
+mod tries;
 mod work;
 mod workload;
 
