@@ -138,6 +138,10 @@ pub(super) struct Plan {
 
 /// Returns the next step of a loop.
 pub(super) fn plan(policy: &Policy, progress: Progress, snapshot: &Snapshot<'_>) -> Plan {
+    // The server's clock was set back between two reads, so the occurrences must be computed again.
+    if snapshot.job.read_at() < snapshot.occurrences.latest {
+        return Plan { step: Step::Sleep(Duration::ZERO), progress, skipped: None };
+    }
     // If the server's clock was set back, the due time can be after the next occurrence, which the loop would then
     // sleep through.
     let due = progress.due.min(snapshot.occurrences.next);

@@ -164,6 +164,7 @@ fn the_latest_occurrence_runs_once_it_is_due() {
         ("idle", Case::due(1_200), Sleep(s(60)), 1_200),
         ("nearly due", Case::due(1_200).now(1_190), Sleep(s(10)), 1_200),
         ("clock set back", Case::due(6_000).now(1_190), Sleep(s(10)), 1_200),
+        ("clock set back during the reads", due().latest(Done).now(100), Sleep(s(0)), 600),
         ("due", due(), Read(latest()), 600),
         ("the next has become due during the reads", Case::due(1_200).now(1_201), Sleep(s(0)), 1_200),
         ("open", due().latest(Unstarted), Try(s(2)), 600),
