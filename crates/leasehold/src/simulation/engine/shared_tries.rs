@@ -187,7 +187,7 @@ fn tries_outlast_the_death_of_a_replica_or_name_it() {
 
 #[test]
 fn every_try_ends_in_time_during_an_outage_although_others_are_dropped() {
-    for (is_killed, has_impatient_callers) in [(false, false), (false, true), (true, false)] {
+    for (is_killed, has_impatient_callers) in [(false, false), (false, true), (true, false), (true, true)] {
         with_defaults(Layout::Standalone, async |world, mut deployment, client| {
             let [no_wait, zero] = both_forms(&client.lock("a").unwrap());
             let call = async |index: u32| {
@@ -200,7 +200,11 @@ fn every_try_ends_in_time_during_an_outage_although_others_are_dropped() {
                     _ => (&no_wait, SECOND * 3..=SECOND * 4),
                 };
                 let error = lock.acquire().await.unwrap_err();
-                assert!(error.is_temporary(), "{error:?}");
+                let is_refused = is_killed && index.is_multiple_of(10);
+                assert!(
+                    if is_refused { error.kind() == ErrorKind::Unavailable } else { error.is_temporary() },
+                    "{error:?}"
+                );
                 assert!(allowed.contains(&started.elapsed()), "{error:?} after {:?}", started.elapsed());
             };
             let outage = async {

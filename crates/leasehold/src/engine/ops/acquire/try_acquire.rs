@@ -58,6 +58,12 @@ pub(crate) async fn try_acquire(
     if is_follower && result.is_none() {
         // If the senders are waiting for the replicas, the error must not blame the server.
         acquisition.admission.end_following(context.backend.status(&spec.keys).is_ack_overdue);
+        // Without a connection, the last attempt of a call without a limit would have failed with the cause.
+        if within.is_none()
+            && let Some(connected) = context.backend.ready(&spec.keys, Duration::ZERO)
+        {
+            connected.await.map_err(|error| acquisition.error(error))?;
+        }
     }
     // `result` is `None` if the grace period has ended first, which this reports as an error.
     acquisition.result_of_limited_call(result)
