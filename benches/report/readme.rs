@@ -18,11 +18,12 @@ const LIBRARIES: [(&str, &str); 6] = [
 
 /// The rows: each label, and its table and column in the results. The labels avoid the project's terms, because the README
 /// does not define them.
-const FIGURES: [(&str, &str, &str); 6] = [
+const FIGURES: [(&str, &str, &str); 7] = [
     ("Time to acquire and release a free lock", "loopback", "Pair, p50"),
     ("Time from a release until one of 7 waiting tasks has the lock", "loopback", "Gap, p50"),
     ("Acquisitions when 100 tasks share a lock and keep it for 1 ms", "loopback", "Holds, 100"),
     ("Longest wait among those 100 tasks", "loopback", "Longest wait, 100"),
+    ("Sustained calls that try one lock without waiting", "sustained tries", "Sustained tries"),
     ("Failovers that gave a second holder, with one address", "failover", "One address"),
     ("The same with Sentinel", "failover", "Sentinel"),
 ];
