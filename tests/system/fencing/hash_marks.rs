@@ -1,6 +1,5 @@
-//! Tests marks in a hash field. The fences create none, so each test does.
+//! Tests marks in a hash field.
 
-use std::collections::HashSet;
 use std::time::{Duration, UNIX_EPOCH};
 
 use fred::error::Error;
@@ -9,8 +8,7 @@ use leasehold::{Client, Token};
 use leasehold_fencing::{FenceError, FencedCommand, FencedStore, RedisClaim, RedisFence, conformance, lua};
 use leasehold_testdb::redis::{fence, fence_at};
 use leasehold_testdb::tokens::token;
-use leasehold_testkit::{Admin, Replicated, Server, eventually, stats};
-use tokio::sync::Mutex;
+use leasehold_testkit::{Admin, Builder, Replicated, Server, eventually, stats};
 
 use crate::support::TIMEOUT;
 
@@ -23,9 +21,17 @@ const DAY_SECONDS: i64 = 86_400;
 /// The expiry in seconds that [`create_mark`] sets. It is shorter than any that a fence sets here.
 const FIRST_TTL: i64 = 1_000;
 
-/// Starts Valkey 9, because the default server may have no expiry for fields.
-async fn valkey() -> Server {
-    Server::builder().source("conda").arg("enable-debug-command", "yes").start().await
+/// Configures a server that has expiry for fields, and the default policy of most hosted services.
+async fn builder() -> Builder {
+    let probe = Server::start().await;
+    let has_field_expiry =
+        !probe.admin().await.call(&["COMMAND", "INFO", "HPEXPIRE"]).await.array()[0].is_nil();
+    let builder = if has_field_expiry { Server::builder() } else { Server::builder().source("conda") };
+    builder.arg("maxmemory-policy", "volatile-lru").arg("enable-debug-command", "yes")
+}
+
+async fn start() -> Server {
+    builder().await.start().await
 }
 
 async fn run(admin: &mut Admin, command: &[&str]) {
@@ -53,12 +59,9 @@ fn set(key: &str) -> FencedCommand {
     FencedCommand::new("SET").key(key).arg("1")
 }
 
-/// Creates the mark of each resource in a hash, before its first claim.
 struct HashStore {
     fence: RedisFence,
     prefix: String,
-    /// The connection that creates the marks, and their keys.
-    marks: Mutex<(Admin, HashSet<String>)>,
 }
 
 impl HashStore {
@@ -72,14 +75,7 @@ impl FencedStore for HashStore {
     type Claim = RedisClaim;
 
     async fn claim(&self, token: &Token) -> Result<RedisClaim, FenceError<Error>> {
-        let key = format!("{}mark:{}", self.prefix, token.resource());
-        {
-            let (admin, keys) = &mut *self.marks.lock().await;
-            if keys.insert(key.clone()) {
-                create_mark(admin, &key, token).await;
-            }
-        }
-        self.fence.claim(token, key).await
+        self.fence.claim(token, format!("{}mark:{}", self.prefix, token.resource())).await
     }
 
     async fn read(&self, claim: &RedisClaim) -> Result<Option<Vec<u8>>, FenceError<Error>> {
@@ -95,17 +91,15 @@ impl FencedStore for HashStore {
 /// The user has the rules of the ACL page.
 #[tokio::test]
 async fn marks_in_a_hash_conform_with_a_replica() {
-    let Some(servers) = Replicated::builder().nodes(Server::builder().source("conda")).start().await else {
+    let Some(servers) = Replicated::builder().nodes(builder().await).start().await else {
         return;
     };
     let mut admin = servers.primary().admin().await;
     run(&mut admin, &["ACL", "SETUSER", servers.primary().user(), "+hpexpire", "+hpersist", "+hpttl"]).await;
     let fence = fence_at(&servers.url(), "run").await.keep_marks(HOUR);
-    let store =
-        HashStore { fence, prefix: servers.prefix().into(), marks: Mutex::new((admin, HashSet::new())) };
-    conformance(&store, "run").await.unwrap();
+    conformance(&HashStore { fence, prefix: servers.prefix().into() }, "run").await.unwrap();
 
-    let (mut admin, keys) = store.marks.into_inner();
+    let keys = admin.call(&["KEYS", &format!("{}mark:*", servers.prefix())]).await.texts();
     let mut replica = servers.replicas()[0].admin().await;
     assert_ne!(keys.len(), 0);
     for key in &keys {
@@ -116,8 +110,119 @@ async fn marks_in_a_hash_conform_with_a_replica() {
 }
 
 #[tokio::test]
+async fn a_new_mark_is_a_hash_only_if_the_server_could_evict_a_string_with_an_expiry() {
+    let server = start().await;
+    let mut admin = server.admin().await;
+    for (policy, expiring) in [("noeviction", "string"), ("volatile-lru", "hash"), ("allkeys-lru", "hash")] {
+        run(&mut admin, &["CONFIG", "SET", "maxmemory-policy", policy]).await;
+        let fence = fence(&server, "orders").await;
+        let (recent, plain) = (order_token(HOUR, 1), token("orders:1", 7, 1));
+        for (fence, token, form) in [
+            (fence.clone(), &recent, expiring),
+            (fence.clone().keep_marks(HOUR), &plain, expiring),
+            (fence.clone(), &plain, "string"),
+        ] {
+            fence.claim(token, "mark").await.unwrap();
+            assert_eq!(admin.call(&["TYPE", "mark"]).await.text(), form, "{token} under {policy}");
+            run(&mut admin, &["DEL", "mark"]).await;
+        }
+
+        fence.keep_marks(Duration::MAX).claim(&recent, "mark").await.unwrap();
+        assert_eq!(admin.call(&["TTL", "mark"]).await.int(), -1, "under {policy}");
+        assert!(!admin.call(&["GETDEL", "mark"]).await.text().is_empty());
+    }
+}
+
+#[tokio::test]
+async fn a_string_keeps_its_form() {
+    let server = start().await;
+    let mut admin = server.admin().await;
+    run(&mut admin, &["EVAL", lua::CLAIM, "1", "mark", &order_token(HOUR, 1).to_string()]).await;
+    let newer = order_token(Duration::ZERO, 2);
+    fence(&server, "orders").await.claim(&newer, "mark").await.unwrap();
+    assert!(admin.call(&["GET", "mark"]).await.text().starts_with(&newer.to_string()));
+    assert_eq!(admin.call(&["TTL", "mark"]).await.int(), -1);
+}
+
+#[tokio::test]
+async fn a_user_that_lacks_a_permission_creates_a_string_without_an_expiry() {
+    let server = start().await;
+    let mut admin = server.admin().await;
+    let fence = fence_at(&server.url(), "orders").await;
+    run(&mut admin, &["ACL", "LOG", "RESET"]).await;
+    for command in ["type", "hlen", "hget", "hset", "hpexpire", "hpersist", "hpttl"] {
+        run(&mut admin, &["ACL", "SETUSER", server.user(), "+type", "+@hash", &format!("-{command}")]).await;
+        let mark = format!("{}{command}", server.prefix());
+        fence.claim(&order_token(HOUR, 1), &mark).await.unwrap();
+        assert_eq!(admin.call(&["TYPE", &mark]).await.text(), "string", "{command}");
+        assert_eq!(admin.call(&["TTL", &mark]).await.int(), -1, "{command}");
+    }
+    assert_eq!(admin.call(&["ACL", "LOG"]).await.array(), []);
+}
+
+#[tokio::test]
+async fn a_new_mark_survives_eviction_and_a_restart_and_refuses_a_stale_token() {
+    let nodes = builder().await.arg("appendonly", "yes").arg("appendfsync", "always");
+    let Some(servers) = Replicated::builder().nodes(nodes).start().await else { return };
+    let primary = servers.primary();
+    let mut admin = primary.admin().await;
+    let (stale, valid) = (order_token(HOUR, 1), order_token(Duration::ZERO, 2));
+    let claim = fence(primary, "orders").await.claim(&valid, "mark").await.unwrap();
+    run(&mut admin, &["SET", "cached", "x", "EX", "3600"]).await;
+
+    run(&mut admin, &["CONFIG", "SET", "maxmemory", "1"]).await;
+    assert!(claim.call(set("value")).await.unwrap_err().to_string().contains("OOM"));
+    assert_eq!(admin.call(&["EXISTS", "cached"]).await.int(), 0);
+    claim.call(FencedCommand::new("GET").key("value")).await.unwrap();
+
+    let replica = &servers.replicas()[0];
+    replica.promote().await;
+    primary.restart().await;
+    for server in [primary, replica] {
+        assert!(field_ttl(&mut server.admin().await, "mark").await > 40 * DAY_SECONDS);
+        let refused = fence(server, "orders").await.claim(&stale, "mark").await;
+        assert!(matches!(refused, Err(FenceError::Stale { .. })), "{refused:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_replay_of_the_append_only_file_keeps_a_mark_whose_first_expiry_has_passed() {
+    let server = builder().await.arg("appendonly", "yes").arg("appendfsync", "always").start().await;
+    let mut admin = server.admin().await;
+    let ours = order_token(HOUR, 1).to_string();
+    let soon = ["50", "FIELDS", "1", FIELD];
+    // The server's clock stands still during a transaction, so the field cannot expire before the script.
+    run(&mut admin, &["MULTI"]).await;
+    for key in ["permanent", "renewed"] {
+        run(&mut admin, &["HSET", key, FIELD, &ours]).await;
+        run(&mut admin, &[&["HPEXPIRE", key][..], &soon].concat()).await;
+    }
+    run(&mut admin, &["EVAL", lua::CALL, "1", "permanent", &ours]).await;
+    run(&mut admin, &["HEXPIRE", "renewed", "3600", "FIELDS", "1", FIELD]).await;
+    run(&mut admin, &["EXEC"]).await;
+    run(&mut admin, &["DEBUG", "SLEEP", "0.1"]).await;
+
+    server.restart().await;
+    let mut admin = server.admin().await;
+    assert_eq!(field_ttl(&mut admin, "permanent").await, -1);
+    assert!(field_ttl(&mut admin, "renewed").await > 0);
+}
+
+/// Operators alert on the server's count of errors.
+#[tokio::test]
+async fn calls_on_a_hash_cause_no_error_on_the_server() {
+    let server = start().await;
+    let mut admin = server.admin().await;
+    let claim = fence(&server, "orders").await.claim(&order_token(HOUR, 1), "mark").await.unwrap();
+    claim.call(set("value")).await.unwrap();
+    run(&mut admin, &["EVAL", TOUCH, "1", "mark"]).await;
+    assert_eq!(admin.call(&["TYPE", "mark"]).await.text(), "hash");
+    assert!(!admin.call(&["INFO", "errorstats"]).await.text().contains("WRONGTYPE"));
+}
+
+#[tokio::test]
 async fn the_field_gets_the_default_expiry_under_every_policy() {
-    let server = valkey().await;
+    let server = start().await;
     let mut admin = server.admin().await;
     for policy in ["noeviction", "volatile-lru"] {
         run(&mut admin, &["CONFIG", "SET", "maxmemory-policy", policy]).await;
@@ -145,8 +250,8 @@ async fn the_field_gets_the_default_expiry_under_every_policy() {
 
 /// Valkey keeps the key until a background task removes the field.
 #[tokio::test]
-async fn an_expired_field_is_a_missing_mark_and_the_next_one_is_a_string() {
-    let server = valkey().await;
+async fn an_expired_field_is_a_missing_mark() {
+    let server = start().await;
     let mut admin = server.admin().await;
     run(&mut admin, &["DEBUG", "SET-ACTIVE-EXPIRE", "0"]).await;
     let fence = fence(&server, "orders").await;
@@ -156,20 +261,19 @@ async fn an_expired_field_is_a_missing_mark_and_the_next_one_is_a_string() {
     run(&mut admin, &["HPEXPIRE", "mark", "1", "FIELDS", "1", FIELD]).await;
     eventually("the field expires", TIMEOUT, async || admin.call(&["HGET", "mark", FIELD]).await.is_nil())
         .await;
-    assert_eq!(admin.call(&["TYPE", "mark"]).await.text(), "hash");
 
     let lost = claim.call(set("value")).await;
     assert!(matches!(lost, Err(FenceError::NoClaim { .. })), "{lost:?}");
     let refused = fence.claim(&old, "mark").await;
     assert!(matches!(refused, Err(FenceError::TooOld { .. })), "{refused:?}");
-    fence.claim(&order_token(Duration::ZERO, 2), "mark").await.unwrap();
-    assert_eq!(admin.call(&["TYPE", "mark"]).await.text(), "string");
+    fence.claim(&order_token(Duration::ZERO, 2), "mark").await.unwrap().call(set("value")).await.unwrap();
+    assert!(field_ttl(&mut admin, "mark").await > 40 * DAY_SECONDS);
 }
 
 /// These scripts have no floor, so a mark that they use must not expire.
 #[tokio::test]
 async fn the_scripts_for_other_clients_use_the_field_and_remove_its_expiry() {
-    let server = valkey().await;
+    let server = start().await;
     let mut admin = server.admin().await;
     let (old, new) = (token("stock", 7, 1), token("stock", 8, 2));
     for (script, ours) in [(lua::CALL, &old), (lua::CLAIM, &new)] {
@@ -185,7 +289,7 @@ async fn the_scripts_for_other_clients_use_the_field_and_remove_its_expiry() {
 
 #[tokio::test]
 async fn a_hash_with_other_data_is_refused_and_left_unchanged() {
-    let server = valkey().await;
+    let server = start().await;
     let mut admin = server.admin().await;
     let fence = fence(&server, "stock").await.keep_marks(HOUR);
     let mark = token("stock", 7, 1).to_string();
@@ -207,10 +311,9 @@ async fn a_hash_with_other_data_is_refused_and_left_unchanged() {
 
 #[tokio::test]
 async fn a_missing_permission_is_named_and_nothing_runs() {
-    let server = valkey().await;
+    let server = start().await;
     let mut admin = server.admin().await;
-    let [mark, string_mark, value] =
-        ["mark", "string", "value"].map(|key| format!("{}{key}", server.prefix()));
+    let [mark, value] = ["mark", "value"].map(|key| format!("{}{key}", server.prefix()));
     let fence = fence_at(&server.url(), "orders").await;
     let (first, second) = (order_token(HOUR, 1), order_token(Duration::ZERO, 2));
     create_mark(&mut admin, &mark, &first).await;
@@ -224,14 +327,11 @@ async fn a_missing_permission_is_named_and_nothing_runs() {
     }
     assert_eq!(admin.call(&["DUMP", &mark]).await, before);
     assert_eq!(admin.call(&["EXISTS", &value]).await.int(), 0);
-
-    run(&mut admin, &["ACL", "SETUSER", server.user(), "-@hash"]).await;
-    fence.claim(&first, &string_mark).await.unwrap().call(set(&value)).await.unwrap();
 }
 
 #[tokio::test]
 async fn a_full_server_refuses_writes_and_renews_the_field() {
-    let server = valkey().await;
+    let server = start().await;
     let mut admin = server.admin().await;
     let ours = token("stock", 7, 1);
     create_mark(&mut admin, "mark", &ours).await;
@@ -243,11 +343,15 @@ async fn a_full_server_refuses_writes_and_renews_the_field() {
     let raise = fence.claim(&token("stock", 8, 2), "mark").await.unwrap_err();
     assert!(write.to_string().contains("OOM") && raise.to_string().contains("OOM"), "{write}, {raise}");
     assert!(field_ttl(&mut admin, "mark").await > FIRST_TTL);
+
+    claim.call(FencedCommand::new("GET").key("value")).await.unwrap();
+    fence.claim(&ours, "mark").await.unwrap();
+    assert_eq!(field_ttl(&mut admin, "mark").await, -1);
 }
 
 #[tokio::test]
 async fn a_touch_reaches_the_replica_of_a_full_server_and_leaves_the_field_as_it_was() {
-    let Some(servers) = Replicated::builder().nodes(Server::builder().source("conda")).start().await else {
+    let Some(servers) = Replicated::builder().nodes(builder().await).start().await else {
         return;
     };
     let mut admin = servers.primary().admin().await;
@@ -258,13 +362,13 @@ async fn a_touch_reaches_the_replica_of_a_full_server_and_leaves_the_field_as_it
     servers.wait_until_settled().await;
     run(&mut admin, &["CONFIG", "SET", "maxmemory", "1"]).await;
     let mut replica = servers.replicas()[0].admin().await;
-    for key in ["expiring", "permanent"] {
+    for (key, write) in [("expiring", "hpexpireat"), ("permanent", "hset")] {
         let expires_at = ["HPEXPIRETIME", key, "FIELDS", "1", FIELD];
         let before = admin.call(&expires_at).await;
         run(&mut replica, &["CONFIG", "RESETSTAT"]).await;
         assert_eq!(admin.call(&["EVAL", TOUCH, "1", key]).await.int(), 1);
         assert_eq!(admin.call(&["WAIT", "1", "0"]).await.int(), 1);
-        assert_eq!(stats(&mut replica).await.of("hpexpireat"), 1, "{key}");
+        assert_eq!(stats(&mut replica).await.of(write), 1, "{key}");
         assert_eq!(admin.call(&expires_at).await, before, "{key}");
         assert_eq!(admin.call(&["TTL", key]).await.int(), -1, "{key}");
     }
@@ -274,7 +378,7 @@ async fn a_touch_reaches_the_replica_of_a_full_server_and_leaves_the_field_as_it
 
 #[tokio::test]
 async fn a_mark_in_a_hash_is_not_listed_as_a_lock() {
-    let server = valkey().await;
+    let server = start().await;
     create_mark(&mut server.admin().await, "mark", &token("stock", 7, 1)).await;
     let client = Client::builder(&server.admin_url()).connect().await.unwrap();
     let listed: Vec<_> = client.list(None).collect().await;

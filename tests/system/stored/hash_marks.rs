@@ -26,3 +26,22 @@ async fn a_mark_in_a_hash_field_decides_and_keeps_its_form() {
         "{stored:?}"
     );
 }
+
+#[tokio::test]
+async fn a_new_mark_under_a_volatile_policy_has_this_form() {
+    const TOKEN: &str = "orders:1@4000000000000000:02020202020202020202020202020202 ";
+    let server = Server::builder().source("conda").arg("maxmemory-policy", "volatile-lru").start().await;
+    fence(&server, "orders").await.claim(&token("orders:1", 4_000_000_000_000_000, 2), "mark").await.unwrap();
+
+    let mut admin = server.admin().await;
+    let stored = admin.call(&["HGETALL", "mark"]).await.pairs();
+    assert!(
+        matches!(&stored[..], [(field, text)] if field == "leasehold:mark" && text.starts_with(TOKEN)),
+        "{stored:?}"
+    );
+    assert_eq!(admin.call(&["PTTL", "mark"]).await.int(), -1);
+    // 41 days after the token, which is later than the clock.
+    let expires_at =
+        admin.call(&["HEXPIRETIME", "mark", "FIELDS", "1", "leasehold:mark"]).await.array()[0].int();
+    assert!((4_003_542_399..=4_003_542_401).contains(&expires_at), "{expires_at}");
+}

@@ -39,7 +39,15 @@ async fn with_options(
     options: impl FnOnce(second::ClientBuilder) -> second::ClientBuilder,
     test: impl AsyncFnOnce(&first::Client, &second::Client),
 ) {
-    let server = Server::start().await;
+    with_clients_on(&Server::start().await, options, test).await;
+}
+
+/// Like [`with_options`], on the given server.
+async fn with_clients_on(
+    server: &Server,
+    options: impl FnOnce(second::ClientBuilder) -> second::ClientBuilder,
+    test: impl AsyncFnOnce(&first::Client, &second::Client),
+) {
     let a = first::Client::builder(&server.url()).prefix(server.prefix()).lease(LEASE).label("first");
     let b = second::Client::builder(&server.url()).prefix(server.prefix()).lease(LEASE).label("second");
     let a = a.command_timeout(TIMEOUT).connect().await.unwrap();

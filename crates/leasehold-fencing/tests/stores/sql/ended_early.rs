@@ -76,6 +76,18 @@ async fn late_writes_are_not_stored_in_postgres() {
     }
 }
 
+#[tokio::test]
+async fn statements_fail_without_a_panic_after_a_savepoint_on_a_lost_connection() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    let mut tx = PgFence::new("a").begin(&pool, &token("a", 7, 1)).await.unwrap();
+    raw_sql("SELECT pg_terminate_backend(pg_backend_pid())").execute(&mut *tx).await.unwrap_err();
+    tx.begin().await.unwrap_err();
+    for _ in 0..3 {
+        raw_sql(WRITE_A).execute(&mut *tx).await.unwrap_err();
+    }
+    tx.commit().await.unwrap_err();
+}
+
 pub(super) async fn check_in_mysql(pool: &MySqlPool) {
     let fence = MySqlFence::new("late");
     // As in a helper function, the fence sees none of these statements.

@@ -1,7 +1,7 @@
 //! Tests the SQL fences on PostgreSQL, MariaDB, MySQL and SQLite.
 
+mod auto_prune;
 mod autocommit;
-mod background_prune;
 mod claims;
 mod cluster;
 mod commit;
