@@ -5,13 +5,13 @@ use std::sync::Arc;
 use crate::error::FenceError;
 use crate::token::Token;
 
-const SEPARATORS: [char; 2] = [':', '/'];
+pub(crate) const SEPARATORS: [char; 2] = [':', '/'];
 
 /// A resource name and all names nested under it.
 ///
 /// `orders` covers `orders`, `orders:42` and `orders/42`, and the numbered permit `orders#2`. Without this check, a fence
 /// would accept the token of any unrelated lock.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone)]
 pub(crate) struct Scope(Arc<str>);
 
 impl Scope {
@@ -25,10 +25,12 @@ impl Scope {
         SEPARATORS.map(|separator| format!("{}{separator}", self.0))
     }
 
-    /// Returns `true` if the token is for a nested name. Unlike the other names of a scope, those have no limit in number.
-    #[cfg(feature = "redis")]
-    pub(crate) fn is_nested(&self, token: &Token) -> bool {
-        token.resource().strip_prefix(&*self.0).is_some_and(|rest| rest.starts_with(SEPARATORS))
+    /// Returns the scope and the separator with which the token's name starts, if it is nested. Unlike the other names of a
+    /// scope, nested ones have no limit in number.
+    #[cfg(any(feature = "postgres", feature = "mysql", feature = "sqlite", feature = "redis"))]
+    pub(crate) fn prefix_of<'a>(&self, token: &'a Token) -> Option<&'a str> {
+        let rest = token.resource().strip_prefix(&*self.0)?.strip_prefix(SEPARATORS)?;
+        token.resource().strip_suffix(rest)
     }
 
     pub(crate) fn check<E>(&self, token: &Token) -> Result<(), FenceError<E>> {

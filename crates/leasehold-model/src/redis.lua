@@ -22,8 +22,11 @@ function redis.error_reply(text)
   return {err = string.find(text, ' ') and text or 'ERR ' .. text}
 end
 
--- The model has no users.
-function redis.acl_check_cmd()
+-- The model has no users. Like Redis 7.0, it has no expiry for hash fields.
+function redis.acl_check_cmd(command)
+  if command == 'HPTTL' then
+    error({err = 'ERR Invalid command passed to redis.acl_check_cmd()'})
+  end
   return true
 end
 

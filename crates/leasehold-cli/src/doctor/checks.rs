@@ -1,6 +1,7 @@
 //! Evaluates the configuration of one server. Performs no I/O.
 
 use super::finding::Finding;
+use super::marks;
 use super::server_info::{Offset, Replica, ServerInfo};
 
 /// The largest acceptable offset between the clocks of two servers that can hold the same lock.
@@ -15,7 +16,9 @@ const KEEP_COUNTERS_MS: f64 = 60_000.0;
 pub(super) fn check_all(server_info: &ServerInfo) -> Vec<Finding> {
     let mut findings = vec![version(server_info), role(server_info)];
     findings.extend(atomicity(server_info));
-    findings.extend([eviction(server_info), persistence(server_info)]);
+    findings.push(eviction(server_info));
+    findings.extend(marks::check(server_info.is_field_expiry_denied, server_info.eviction_policy()));
+    findings.push(persistence(server_info));
     findings.extend(server_info.default_user.check(None));
     for Replica { address, server, .. } in &server_info.replicas {
         findings.extend(server.as_ref().and_then(|server| server.default_user.check(Some(address))));
@@ -110,7 +113,7 @@ fn atomicity(server_info: &ServerInfo) -> Option<Finding> {
 
 fn eviction(server_info: &ServerInfo) -> Finding {
     const WHAT: &str = "eviction";
-    let policy = server_info.config("maxmemory-policy").unwrap_or(server_info.info("maxmemory_policy"));
+    let policy = server_info.eviction_policy();
     let limit = server_info.info("maxmemory");
     let found = match limit {
         "0" => format!("{policy}, no memory limit"),

@@ -2,14 +2,15 @@
 //!
 //! `server_info` queries each primary, and `test_write` finds the replicas that acknowledge its writes. `checks`
 //! evaluates one server, `replication` the wait for its replicas, `acknowledgement` the conditions on restarts and lag,
-//! `topology` what is specific to Sentinel and clusters, `migrations` a cluster's open slot migrations, and
-//! `default_user` the permissions with which a server replays its append-only file. A final check acquires and releases
-//! a lock, which proves that the credentials and permissions are sufficient.
+//! `topology` what is specific to Sentinel and clusters, `migrations` a cluster's open slot migrations, `marks` the
+//! expiry of fencing marks, and `default_user` the permissions with which a server replays its append-only file.
+//! A final check acquires and releases a lock, which proves that the credentials and permissions are sufficient.
 
 mod acknowledgement;
 mod checks;
 mod default_user;
 mod finding;
+mod marks;
 mod migrations;
 mod replication;
 mod server_info;

@@ -10,6 +10,7 @@ use futures_util::future::join_all;
 use leasehold::ConnectionInfo;
 
 use super::default_user::DefaultUser;
+use super::marks;
 use super::test_write::TestWrite;
 use crate::connect::{self, RawConnection};
 use crate::exit::Failure;
@@ -41,6 +42,7 @@ pub(super) struct ServerInfo {
     /// Whether the server replies `MISCONF`, because it cannot write to its disk.
     pub(super) misconfigured: bool,
     pub(super) default_user: DefaultUser,
+    pub(super) is_field_expiry_denied: bool,
 }
 
 /// Whether the server is the source or the target of an atomic slot migration.
@@ -169,6 +171,7 @@ impl ServerInfo {
             atomic_migration,
             misconfigured,
             default_user,
+            is_field_expiry_denied: marks::is_field_expiry_denied(connection, &settings.prefix).await,
         })
     }
 
@@ -208,6 +211,11 @@ impl ServerInfo {
 
     pub(super) fn is_kvrocks(&self) -> bool {
         self.info.contains_key("kvrocks_version")
+    }
+
+    /// Returns an empty text if the policy is unknown.
+    pub(super) fn eviction_policy(&self) -> &str {
+        self.config("maxmemory-policy").unwrap_or(self.info("maxmemory_policy"))
     }
 
     pub(super) fn has_append_only_file(&self) -> bool {

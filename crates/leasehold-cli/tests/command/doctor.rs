@@ -23,6 +23,19 @@ async fn replica_fails_and_names_its_primary() {
 }
 
 #[tokio::test]
+async fn the_rules_for_expiring_marks_are_suggested_only_where_they_help() {
+    const RULES: &str = "+hpexpire +hpersist +hpttl";
+    let server = Server::builder().source("conda").start().await;
+    let mut admin = server.admin().await;
+    let suggests_rules = async || execute(&mut leasehold(&server, &["doctor"])).await.out.contains(RULES);
+    assert!(!suggests_rules().await, "noeviction");
+    admin.call(&["CONFIG", "SET", "maxmemory-policy", "volatile-lru"]).await;
+    assert!(suggests_rules().await);
+    admin.call(&[&["ACL", "SETUSER", server.user()][..], &Vec::from_iter(RULES.split(' '))].concat()).await;
+    assert!(!suggests_rules().await, "with the rules");
+}
+
+#[tokio::test]
 async fn eviction_policy_fails_and_a_default_server_passes() {
     let healthy = Server::dedicated().await;
     let evicting = Server::builder()

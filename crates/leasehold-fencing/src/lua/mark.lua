@@ -4,42 +4,59 @@
 -- lost and another task claims again with the same token, the ID shows that earlier reads are invalid.
 --
 -- A mark is a string, or the only field of a hash. No `volatile-*` policy evicts such a hash, because the expiry is
--- the field's and not the key's. A mark keeps its form. A new one is a string, because release 0.15.0 reads no other.
+-- the field's and not the key's. A mark keeps the form in which it was created.
 local MARK_FIELD = 'leasehold:mark'
+
+-- Returns whether the server knows a command, and confirms that the ACL allows it. Redis 6 cannot check the ACL.
+local function is_allowed(...)
+  local known, allowed = pcall(redis.acl_check_cmd, ...)
+  return known and allowed
+end
 
 -- Runs a command that the ACL does not have to allow. Returns its reply, or false or an error if it is not allowed.
 local function call_if_allowed(command, key)
-  -- Redis 6 cannot check the ACL, so there the command is tried.
-  local known, allowed = pcall(redis.acl_check_cmd, command, key)
-  return (known and allowed or not redis.acl_check_cmd) and redis.pcall(command, key)
+  return (not redis.acl_check_cmd or is_allowed(command, key)) and redis.pcall(command, key)
 end
 
--- Returns the text of a mark in a hash, or false if it has expired. `failure` is the error of GET, which is raised if
--- the key holds other data.
-local function read_field(key, failure)
+-- Returns the ACL rules that the user lacks for a mark in a hash, or nil if the server has no expiry for fields.
+local function missing_hash_rules(key)
+  -- The check fails for a command that the server does not know.
+  if not pcall(redis.acl_check_cmd, 'HPTTL', key, 'FIELDS', '1', MARK_FIELD) then
+    return nil
+  end
+  local rules = ''
+  for _, command in ipairs({
+    {'TYPE'},
+    {'HLEN'},
+    {'HGET', MARK_FIELD},
+    {'HSET', MARK_FIELD, ''},
+    {'HPEXPIRE', '1', 'FIELDS', '1', MARK_FIELD},
+    -- Only release 0.16.0 uses it, but that refuses the mark without it.
+    {'HPERSIST', 'FIELDS', '1', MARK_FIELD},
+    {'HPTTL', 'FIELDS', '1', MARK_FIELD},
+  }) do
+    if not redis.acl_check_cmd(command[1], key, unpack(command, 2)) then
+      rules = rules .. ' +' .. string.lower(command[1])
+    end
+  end
+  return rules
+end
+
+-- Returns the text of a mark in a hash, or false if it has expired. Raises WRONGTYPE if the hash holds other data.
+local function read_field(key)
   local function refuse()
-    -- Repeats GET, because servers differ in how they report an error that a script raises.
+    -- Servers differ in how they report an error that a script raises.
     return redis.call('GET', key)
   end
-  local function require_permissions(commands)
-    local rules = ''
-    for _, command in ipairs(commands) do
-      if not redis.acl_check_cmd(command[1], key, unpack(command, 2)) then
-        rules = rules .. ' +' .. string.lower(command[1])
-      end
-    end
-    if rules ~= '' then
-      error({err = 'NOPERM the user may not use a mark in a hash field; nothing has run, so add the ACL rules' .. rules
-        .. ' and repeat the call'})
-    end
-  end
 
-  -- The check fails for a command that the server does not know.
-  local has_field_expiry = pcall(redis.acl_check_cmd, 'HPTTL', key, 'FIELDS', '1', MARK_FIELD)
-  if not has_field_expiry or not string.find(failure.err, 'WRONGTYPE') then
+  -- A later denial could leave the mark without its expiry, or fail a call whose command has run.
+  local rules = missing_hash_rules(key)
+  if not rules then
     return refuse()
+  elseif rules ~= '' then
+    error({err = 'NOPERM the key of the mark is a hash, which the user may not use; nothing has run, so add the ACL rules'
+      .. rules .. ' and repeat the call'})
   end
-  require_permissions({{'HLEN'}, {'HGET', MARK_FIELD}})
   if redis.call('HLEN', key) > 1 then
     return refuse()
   end
@@ -49,28 +66,24 @@ local function read_field(key, failure)
     local contents = call_if_allowed('HKEYS', key) or redis.call('HGETALL', key)
     return next(contents) ~= nil and refuse()
   end
-  -- A later denial could leave the mark without its expiry, or fail a call whose command has run.
-  require_permissions({
-    {'HSET', MARK_FIELD, ''},
-    {'HPEXPIRE', '1', 'FIELDS', '1', MARK_FIELD},
-    {'HPERSIST', 'FIELDS', '1', MARK_FIELD},
-    {'HPTTL', 'FIELDS', '1', MARK_FIELD},
-  })
   return text
 end
 
 -- Returns the mark at `key`, nil if there is none, or false if it is invalid. The second result is true for a mark in a
 -- hash.
 local function read_mark(key, max_length)
-  -- GET would copy a large unrelated value, so check the length first.
-  local length = call_if_allowed('STRLEN', key)
-  if type(length) == 'number' and length > max_length then
-    return false
-  end
-  local text = redis.pcall('GET', key)
-  local in_hash = text and text.err ~= nil
+  -- A GET that fails would also show the type, but the server counts it as an error.
+  local in_hash = is_allowed('TYPE', key) and redis.call('TYPE', key).ok == 'hash'
+  local text
   if in_hash then
-    text = read_field(key, text)
+    text = read_field(key)
+  else
+    -- GET would copy a large unrelated value, so check the length first.
+    local length = call_if_allowed('STRLEN', key)
+    if type(length) == 'number' and length > max_length then
+      return false
+    end
+    text = redis.call('GET', key)
   end
   if not text then
     return nil
@@ -82,23 +95,31 @@ local function read_mark(key, max_length)
   return {resource = resource, sequence = sequence, holder = holder, claim_id = claim_id}, in_hash
 end
 
+-- Sets the expiry of a mark's field, or removes it if `ttl` is '0'.
+local function set_field_expiry(key, ttl)
+  -- An expiry of the key would expose the mark to eviction. PERSIST also lets a full server accept the next write.
+  call_if_allowed('PERSIST', key)
+  if ttl ~= '0' then
+    redis.call('HPEXPIRE', key, ttl, 'FIELDS', '1', MARK_FIELD)
+  else
+    -- Before 8.12, Redis loses the field if its append-only file replays HPERSIST after the old expiry.
+    redis.call('HSET', key, MARK_FIELD, redis.call('HGET', key, MARK_FIELD))
+  end
+end
+
 -- Keeps a mark that is in use from expiring.
 local function keep_mark(key, ttl, in_hash)
-  if in_hash then
-    if ttl ~= '0' then
-      redis.call('HPEXPIRE', key, ttl, 'FIELDS', '1', MARK_FIELD)
-    elseif redis.call('HPTTL', key, 'FIELDS', '1', MARK_FIELD)[1] ~= -1 then
-      redis.call('HPERSIST', key, 'FIELDS', '1', MARK_FIELD)
-    end
+  if in_hash and (ttl ~= '0' or redis.call('HPTTL', key, 'FIELDS', '1', MARK_FIELD)[1] >= 0) then
+    set_field_expiry(key, ttl)
   elseif ttl ~= '0' then
     redis.call('PEXPIRE', key, ttl)
-    return
-  end
-  -- Another client may have given the key an expiry, which this one would never renew. PERSIST counts as a write, after
-  -- which a full server accepts any command of the script, so it runs only when needed.
-  local remaining = call_if_allowed('PTTL', key)
-  if type(remaining) == 'number' and remaining >= 0 then
-    call_if_allowed('PERSIST', key)
+  else
+    -- Another client may have given the key an expiry, which this one would never renew. PERSIST counts as a write, after
+    -- which a full server accepts any command of the script, so it runs only when needed.
+    local remaining = call_if_allowed('PTTL', key)
+    if type(remaining) == 'number' and remaining >= 0 then
+      call_if_allowed('PERSIST', key)
+    end
   end
 end
 

@@ -5,7 +5,8 @@
 
 /// A script that raises a mark to a token, and then runs one command if it is given one. Call it before the first read.
 ///
-/// With [`CALL`], it fences data in Redis from any client. The marks have the format of `RedisFence`, but never expire.
+/// With [`CALL`], it fences data in Redis from any client. The marks have the format of `RedisFence`, but never expire. New ones
+/// are strings.
 ///
 /// The scripts reject no token for its age. If a `RedisFence` uses the same marks, give it `keep_marks(Duration::MAX)`.
 /// Otherwise it lets them expire, and this script then accepts a stale token.

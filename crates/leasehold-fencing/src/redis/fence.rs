@@ -26,8 +26,8 @@ const FIRST_INEXACT: u64 = 1 << 53;
 /// from the in-memory store of `leasehold`, whose clock starts in January 2026.
 const FIRST_CLOCK_BASED: u64 = 1_780_000_000_000_000;
 
-/// The index of the mark's TTL among the script's arguments, without the call ID.
-const TTL_INDEX: usize = 4;
+/// The index of the eviction policy among the script's arguments, without the call ID.
+const POLICY_INDEX: usize = 5;
 
 /// A fence for data in Redis or Valkey. It checks the token and runs the command in one atomic script.
 ///
@@ -77,10 +77,12 @@ const TTL_INDEX: usize = 4;
 /// expired mark therefore admits no stale token, unless that clock is set back by more than a day. A hold that keeps using
 /// its mark keeps working, however old it is.
 ///
-/// - A mark gets this expiry only if the client has read the policy `noeviction` from the server's `INFO`. Otherwise each use
-///   removes the expiry, because an evicted mark would admit a stale token. Old tokens without a mark are still rejected.
-/// - The fence creates marks as strings. It also uses a mark that it finds in a hash whose only field is `leasehold:mark`.
-///   That field gets the expiry under every policy. Such a mark needs the ACL rules `+hpexpire +hpersist +hpttl`.
+/// - An evicted mark would admit a stale token. A mark that expires is therefore created as a string only if the client has
+///   read the policy `noeviction` from the server's `INFO`. Otherwise it is a hash whose only field is `leasehold:mark`. The
+///   expiry is the field's, so no `volatile-*` policy evicts it.
+/// - Such a hash needs Redis 7.4 or Valkey 9, and the ACL rules `+hpexpire +hpersist +hpttl`. Without them, the fence creates a
+///   string without an expiry.
+/// - A mark keeps its form. Unless the policy is `noeviction`, each use of a string removes its default expiry.
 /// - These marks never expire, and their tokens are never too old: those of the scope's own name and its numbered permits,
 ///   those of plain tokens, and all marks of a client with the option `plain_tokens` or `redisson`.
 /// - **Give all clients of a mark the same scope and settings.** One to which the rule does not apply, such as
@@ -97,7 +99,7 @@ const TTL_INDEX: usize = 4;
 /// | Event | Effect | Remedy |
 /// |---|---|---|
 /// | The mark is deleted, flushed or restored from a backup, or it expires through [`keep_marks`](Self::keep_marks) | A stale holder can claim. The valid holder gets [`NoClaim`](FenceError::NoClaim). | Claim and read again. Stop all holders before a flush or a restore. |
-/// | The server evicts keys | The same. The `volatile-*` policies evict marks with an expiry, and keep data without one. | Set `maxmemory-policy noeviction`. |
+/// | The server evicts keys | The same. The `volatile-*` policies evict a mark only if it is a string with an expiry. | Set `maxmemory-policy noeviction`. |
 /// | The lock gets another name or prefix | Claims fail with [`WrongResource`](FenceError::WrongResource). | Stop all holders of the old lock, and delete the mark. |
 /// | Other data overwrites the mark | Claims fail with [`Store`](FenceError::Store). | Choose another key for the mark or the data. |
 ///
@@ -161,7 +163,9 @@ impl RedisFence {
     /// replaces the [default](Self#old-marks), so no token is too old.
     ///
     /// `keep` must be longer than any holder can be paused, because the fence accepts stale tokens once their mark has
-    /// expired. The maximum is a century.
+    /// expired. If the mark cannot be a hash, a `volatile-*` policy can also evict it.
+    ///
+    /// From about a century on, as with [`Duration::MAX`], marks never expire, and new ones are strings.
     ///
     /// The ACL must allow `PEXPIRE`. Otherwise calls fail, and on Redis 6 they fail after their command has run.
     ///
@@ -182,7 +186,7 @@ impl RedisFence {
     #[doc(alias = "ttl")]
     #[must_use]
     pub fn keep_marks(mut self, keep: Duration) -> Self {
-        self.keep = Some(keep.min(MAX_EXPIRY));
+        self.keep = Some(keep);
         self
     }
 
@@ -246,9 +250,13 @@ impl RedisFence {
         self.raise(token, mark.as_ref(), Some(command)).await
     }
 
-    fn has_default_retention(&self, token: &Token) -> bool {
+    /// Returns the script's argument for the mark's TTL, or `None` if the mark does not expire.
+    fn retention(&self, token: &Token) -> Option<String> {
+        if let Some(keep) = self.keep {
+            return (keep < MAX_EXPIRY).then(|| keep.as_millis().max(1).to_string());
+        }
         let is_clock_based = self.tokens_follow_clock && token.sequence() >= FIRST_CLOCK_BASED;
-        self.keep.is_none() && is_clock_based && self.scope.is_nested(token)
+        (is_clock_based && self.scope.prefix_of(token).is_some()).then(|| "default".to_owned())
     }
 
     async fn raise(
@@ -330,11 +338,9 @@ impl RedisClaim {
         let sequence = self.token.sequence().to_string();
         let holder = EncodedHolder(self.token.holder()).to_string();
         let resource = EncodedResource(self.token.resource()).to_string();
-        let (keep, policy_at) = if self.fence.has_default_retention(&self.token) {
-            ("unknown".to_owned(), Some(TTL_INDEX))
-        } else {
-            (self.fence.keep.map_or(0, |keep| keep.as_millis().max(1)).to_string(), None)
-        };
+        let retention = self.fence.retention(&self.token);
+        let policy_at = retention.is_some().then_some(POLICY_INDEX);
+        let ttl = retention.as_deref().unwrap_or("0");
         let command = command.unwrap_or(FencedCommand { keys: Vec::new(), arguments: Vec::new() });
         if command.keys.iter().any(|key| **key == *self.mark) {
             // This is not refused, because a program may delete a mark when it knows that no stale holder is left.
@@ -343,7 +349,7 @@ impl RedisClaim {
         let mut keys: Vec<&[u8]> = vec![&self.mark];
         keys.extend(command.keys.iter().map(Vec::as_slice));
         let mut arguments: Vec<&[u8]> =
-            [&sequence, &holder, &resource, mode, &keep, &*self.id].map(str::as_bytes).into();
+            [&sequence, &holder, &resource, mode, ttl, "unknown", &*self.id].map(str::as_bytes).into();
         arguments.extend(command.arguments.iter().map(Vec::as_slice));
         let reply = FENCED.call(&*self.fence.transport, self.fence.timeout, &keys, &arguments, policy_at);
         self.parse_reply(reply.await.map_err(FenceError::Store)?)

@@ -7,10 +7,10 @@
 -- ARGV[3]   the token's holder, in hexadecimal
 -- ARGV[4]   the token's resource, percent-encoded
 -- ARGV[5]   'claim' to raise the mark, or 'hold' to require that it belongs to this claim
--- ARGV[6]   the mark's TTL in milliseconds, or '0' for no expiry. For the default retention, it is the server's
---           eviction policy instead: 'noeviction', or 'unknown' for any other.
--- ARGV[7]   the claim ID
--- ARGV[8..] the command and its arguments, if any
+-- ARGV[6]   the mark's TTL in milliseconds, '0' for no expiry, or 'default' for the default retention
+-- ARGV[7]   the server's eviction policy: 'noeviction', or 'unknown' for any other
+-- ARGV[8]   the claim ID
+-- ARGV[9..] the command and its arguments, if any
 --
 -- Replies, of which each list begins with the call ID:
 --   {'ok', reply, claim ID}
@@ -26,10 +26,10 @@
 --@include mark
 --@include command_size
 
-local COMMAND_START = 8
+local COMMAND_START = 9
 local mark_key, may_claim, ttl = KEYS[1], ARGV[5] ~= 'hold', ARGV[6]
-local token = {sequence = ARGV[2], holder = ARGV[3], resource = ARGV[4], claim_id = ARGV[7]}
-local has_floor = ttl == 'noeviction' or ttl == 'unknown'
+local token = {sequence = ARGV[2], holder = ARGV[3], resource = ARGV[4], claim_id = ARGV[8]}
+local has_floor, may_evict = ttl == 'default', ARGV[7] ~= 'noeviction'
 
 -- The default retention, in milliseconds. A token without a mark is too old after MAX_AGE. A mark lasts a day longer, so
 -- the clock can be set back by that much after the mark has expired.
@@ -40,9 +40,6 @@ local MAX_AGE, DEFAULT_TTL = 3456000000, '3542400000'
 local function default_ttl()
   local time = redis.call('TIME')
   local age = time[1] * 1000 + (time[2] - token.sequence) / 1000
-  if ttl == 'unknown' then
-    return '0', age
-  end
   -- The mark must last until its own token is too old.
   return age >= 0 and DEFAULT_TTL or string.format('%.0f', DEFAULT_TTL - age), age
 end
@@ -112,12 +109,11 @@ if rejection then
   return {ARGV[1], unpack(rejection)}
 end
 local in_hash = claim.in_hash
-if has_floor and in_hash then
-  -- The expiry of a field does not expose the mark to eviction, whatever the policy is.
-  ttl = 'noeviction'
-  -- An expiry of the key does, so it makes a renewal due, which removes it.
-  remaining = remaining >= 0 and 0 or redis.call('HPTTL', mark_key, 'FIELDS', '1', MARK_FIELD)[1]
+if claim.is_first and may_evict and ttl ~= '0' then
+  in_hash = missing_hash_rules(mark_key) == ''
 end
+-- The default retention gives a string no expiry if that would expose it to eviction.
+local is_permanent = may_evict and not in_hash
 if has_floor and claim.is_new then
   local age
   ttl, age = default_ttl()
@@ -125,11 +121,16 @@ if has_floor and claim.is_new then
     -- The floor rises with the clock, so a token just above it would be too old when it arrives.
     return {ARGV[1], 'old', string.format('%.0f', token.sequence + (age - MAX_AGE + DAY) * 1000)}
   end
-elseif ttl == 'noeviction' then
+  ttl = is_permanent and '0' or ttl
+elseif has_floor and is_permanent then
+  ttl = '0'
+elseif has_floor then
+  if in_hash then
+    -- An expiry of the key exposes the mark to eviction, so it makes a renewal due, which removes it.
+    remaining = remaining >= 0 and 0 or redis.call('HPTTL', mark_key, 'FIELDS', '1', MARK_FIELD)[1]
+  end
   -- A renewal is a write that the replicas receive, so it happens at most hourly.
   ttl = remaining < MAX_AGE + DAY - HOUR and default_ttl()
-elseif has_floor then
-  ttl = '0'
 end
 local succeeded, result
 if claim.is_new then

@@ -6,8 +6,10 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
+use sqlx::pool::PoolConnection;
 use sqlx::{Error, Pool, Transaction};
 
+use super::auto_prune::LastFailure;
 use super::context::FenceContext;
 use super::dialect::{Dialect, Request};
 use super::finish_on_drop::FinishOnDrop;
@@ -127,18 +129,19 @@ const MAX_NAME_BYTES: usize = 1024;
 /// tokens are still rejected. So is the token of a hold that has lasted that long, unless its lock has the scope's own
 /// name or is named in [`never_prune`](Self::never_prune).
 ///
-/// - About one token in a thousand starts a prune in the background, when `begin`, `begin_all`, `begin_within` or `claim`
-///   accepts it. The token must be clock-based and less than a day old. [`check`](Self::check) has no pool, and starts none.
-/// - A process starts at most one prune a day for each pool, table and scope.
-/// - The prune borrows one of the pool's connections for each batch of at most 5,000 marks, and pauses after it. In SQLite,
-///   it takes the write lock only to delete, and does not wait for that lock.
+/// - For one token in 127, `begin`, `begin_all`, `begin_within` and `claim` run one batch after the claim, on the same
+///   connection. The token must be clock-based and less than a day old. [`check`](Self::check) runs none.
+/// - A batch deletes at most 300 marks. It examines the 500 names after the token's own, the first 500 of each group
+///   that the name is in, and no others. The groups of `orders:eu:INV-7` are `orders:`, `orders:eu:` and `orders:eu:INV-`.
+///   That finds the old marks of random names and of rising numbers. If 500 names that stay in use sort before the
+///   rising numbers of their group, call [`prune`](Self::prune) too.
+/// - A batch gives up if another transaction has a lock that it needs. In MySQL and MariaDB, it can wait for 1 s to
+///   create the scope's floor. In SQLite, it takes the write lock only to delete, and without WAL its commit waits for readers.
 /// - A batch locks only the marks that it deletes, and the floors, which claims read without a lock. If the process freezes
 ///   during a batch, PostgreSQL ends its session after 5 s. The other databases treat it like any
 ///   [frozen transaction](crate::FencedTx#stale-holders).
-/// - It stops when the pool is closed or the program exits, and the next one starts over. A program that exits right
-///   after its work, or that runs its tokio runtime only during calls of `block_on`, should call `prune` itself.
-/// - If it fails, for example without the `DELETE` privilege, the fence keeps working. It logs a warning, and does not
-///   repeat that for the same pool and error.
+/// - If a batch fails, for example without the `DELETE` privilege, the call continues. The fence and its clones then run no
+///   batch for an hour. A process logs one warning for each SQLSTATE.
 ///
 /// # Poolers and autocommit
 ///
@@ -171,6 +174,7 @@ pub struct SqlFence<DB: Dialect> {
     pub(super) context: FenceContext,
     /// The resources whose marks are never pruned.
     pub(super) kept: Arc<HashSet<String>>,
+    pub(super) last_prune_failure: Arc<LastFailure>,
     database: PhantomData<fn() -> DB>,
 }
 
@@ -186,6 +190,7 @@ impl<DB: Dialect> SqlFence<DB> {
             scope: Scope::new(scope),
             context: FenceContext::default(),
             kept: Arc::default(),
+            last_prune_failure: Arc::default(),
             database: PhantomData,
         }
     }
@@ -266,15 +271,11 @@ impl<DB: Dialect> SqlFence<DB> {
         let tokens = self.validate_all(tokens.as_ref())?;
         let mut claims = Vec::new();
         for token in tokens.iter() {
-            raise_mark(&self.context, &self.context.request(pool, token, None)).await?;
+            self.raise_and_prune(&self.context.request(pool, token, None)).await?;
             claims.push(SqlClaim::new(&self.context, token));
         }
         let connection = pool.acquire().await.map_err(FenceError::Store)?;
-        let tx = SqlClaim::begin_on(&claims, pool, connection, None).await?;
-        for token in tokens.iter() {
-            self.prune_if_due(pool, token);
-        }
-        Ok(tx)
+        SqlClaim::begin_on(&claims, pool, connection, None).await
     }
 
     /// Sets the isolation level of the fence's transactions. The default is the database's own.
@@ -307,6 +308,7 @@ impl<DB: Dialect> SqlFence<DB> {
         // The claims that a clone has made are in another table.
         self.context.cache = Arc::default();
         self.context.claim_queues = Arc::default();
+        self.last_prune_failure = Arc::default();
         self
     }
 
@@ -391,11 +393,11 @@ impl<DB: Dialect> SqlFence<DB> {
         self.validate(token)?;
         let raised = raise_mark(&self.context, &self.context.request(pool, token, None)).await?;
         let claim = SqlClaim::new(&self.context, token);
-        if raised.is_none() {
+        match raised {
+            Some(connection) => drop(self.prune_if_due(connection, token).await),
             // The cache cannot know whether another process has claimed since.
-            claim.confirm(pool).await?;
+            None => claim.confirm(pool).await?,
         }
-        self.prune_if_due(pool, token);
         Ok(claim)
     }
 
@@ -409,21 +411,28 @@ impl<DB: Dialect> SqlFence<DB> {
         let request = self.context.request(pool, token, timeout);
         if self.context.sequential
             && !self.context.is_confirmed(token)
+            // A batch runs between a separate claim and the transaction.
+            && self.prefix_to_prune(token).is_none()
             && let Some(tx) = self.begin_with_claim(&request).await.map_err(FenceError::Store)?
         {
-            self.prune_if_due(pool, token);
             return Ok(tx);
         }
         // Use one connection for the claim and the transaction, because the pool spends a round trip on
         // testing each connection that it hands out or takes back.
-        let connection = match raise_mark(&self.context, &request).await? {
+        let connection = match self.raise_and_prune(&request).await? {
             Some(connection) => connection,
             None => pool.acquire().await.map_err(FenceError::Store)?,
         };
-        let tx =
-            SqlClaim::begin_on(&[SqlClaim::new(&self.context, token)], pool, connection, timeout).await?;
-        self.prune_if_due(pool, token);
-        Ok(tx)
+        SqlClaim::begin_on(&[SqlClaim::new(&self.context, token)], pool, connection, timeout).await
+    }
+
+    /// Claims the token, unless this fence already has. Returns the connection of that claim if it is still usable.
+    async fn raise_and_prune(
+        &self,
+        request: &Request<DB>,
+    ) -> Result<Option<PoolConnection<DB>>, FenceError<Error>> {
+        let Some(connection) = raise_mark(&self.context, request).await? else { return Ok(None) };
+        Ok(self.prune_if_due(connection, &request.token).await)
     }
 
     /// Returns `None` if the claim needs a transaction of its own.
@@ -492,7 +501,7 @@ impl SqlFence<sqlx::Postgres> {
     /// stays locked. The claim is usually a prepared statement, and a session that lacks it logs one error on the
     /// server before it is prepared.
     ///
-    /// The claim still uses a separate transaction if it has to wait. It also does at REPEATABLE READ and SERIALIZABLE,
+    /// The claim still uses a separate transaction if it has to wait or [prunes](Self#old-marks). It also does at REPEATABLE READ and SERIALIZABLE,
     /// because the snapshot could miss the previous holder's last commit. The other databases have no such option: a
     /// claim takes several statements in MySQL and MariaDB, and needs no round trip in SQLite.
     ///
@@ -557,6 +566,7 @@ impl<DB: Dialect> Clone for SqlFence<DB> {
             scope: self.scope.clone(),
             context: self.context.clone(),
             kept: Arc::clone(&self.kept),
+            last_prune_failure: Arc::clone(&self.last_prune_failure),
             database: PhantomData,
         }
     }

@@ -16,7 +16,7 @@
 //! `fence_mark` has no `CHECK` constraint, because PostgreSQL would parse it again for every insert.
 
 mod aliases;
-mod background_prune;
+mod auto_prune;
 mod blocked;
 mod claim_cache;
 mod context;
@@ -26,6 +26,7 @@ mod finish_on_drop;
 mod isolation;
 mod mark_table;
 mod migrate;
+mod old_marks;
 mod prune;
 mod raise;
 mod routines;

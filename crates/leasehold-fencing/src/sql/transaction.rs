@@ -261,7 +261,9 @@ impl<DB: Dialect> fmt::Debug for SqlClaim<DB> {
 ///   when it ends. It closes the connection if that fails, or if the rollback after a drop takes over 5 s. Behind `ProxySQL`, it leaves
 ///   `autocommit` alone, so the first write after a deadlock can be stored.
 /// - **PostgreSQL:** the transaction notices the rollback when you next dereference it. A function that has
-///   received `&mut PgConnection` must therefore return if its own `begin()` fails or is cancelled.
+///   received `&mut PgConnection` must therefore return if its own `begin()` fails or is cancelled. The guard
+///   relies on how sqlx begins a transaction. If a later sqlx changes that, the dereference panics rather than let a
+///   statement through.
 /// - **SQLite:** the transaction replaces the connection's commit hook, and removes the hook when it ends. If you need a commit hook of
 ///   your own, use [`check`](crate::SqlFence::check).
 ///

@@ -139,6 +139,18 @@ pub trait Statements: Driver {
         timeout: Option<Duration>,
     ) -> impl Future<Output = Result<Transaction<'static, Self>, Error>> + Send + 'static;
 
+    /// Returns the statements that begin a transaction which gives up on the locks of others as soon as it can. It keeps
+    /// no lock on a row that it only reads. Call [`restore_lock_timeout`](Self::restore_lock_timeout) after its end.
+    fn begin_without_waiting() -> String;
+
+    /// Restores the session's lock timeout, if the database cannot set one for a single transaction.
+    fn restore_lock_timeout(_: &mut Self::Connection) -> impl Future<Output = ()> + Send {
+        async {}
+    }
+
+    /// Returns whether such a transaction has failed only because of another transaction.
+    fn is_busy(error: &Error) -> bool;
+
     /// Begins a fenced transaction and reads the marks. There is at least one request, and they differ only in
     /// their tokens.
     fn begin_fenced(
@@ -296,6 +308,8 @@ pub struct Syntax {
     pub(in crate::sql) quote: &'static str,
     /// The clause that makes a `SELECT` lock its rows for deletion, and skip rows that are locked.
     pub(in crate::sql) skip_locked: &'static str,
+    /// The clause that makes a `SELECT` lock its rows for a write, and fail if one is locked.
+    pub(in crate::sql) no_wait: &'static str,
     /// Whether placeholders are written `$3` rather than `?`.
     pub(in crate::sql) numbered_placeholders: bool,
     /// Whether a statement can also use `?` and `?3`.

@@ -98,7 +98,10 @@ where
         let stored = format!("SELECT 1 FROM stock WHERE quantity = {quantity}");
         !raw_sql(AssertSqlSafe(stored)).fetch_all(pool).await.unwrap().is_empty()
     };
-    assert!(run("One write per hold", 0, 7, 9).await);
+    raw_sql(statements("One write per hold", &[]).remove(0)).execute(pool).await.unwrap();
+    let unset = [(":id", "42".into()), (":fence", "0".into()), (":quantity", "1".into())];
+    raw_sql(statements("One write per hold", &unset).remove(1)).execute(pool).await.unwrap_err();
+    assert!(run("One write per hold", 1, 7, 9).await);
     assert!(!run("One write per hold", 1, 7, 8).await, "a second write of the same hold");
     assert!(!run("One write per hold", 1, 6, 8).await);
     assert!(run("Read, then write", 0, 8, 5).await);

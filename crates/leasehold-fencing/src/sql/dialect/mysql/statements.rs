@@ -10,7 +10,7 @@ use sqlx::{
     AssertSqlSafe, Either, Error, MySql, MySqlConnection, Row as _, SqlSafeStr, Transaction, query, raw_sql,
 };
 
-use super::error::{DATABASE_ACCESS_DENIED, LOCK_WAIT_TIMEOUT, error_number};
+use super::error::{DATABASE_ACCESS_DENIED, LOCK_NOWAIT, LOCK_WAIT_TIMEOUT, error_number};
 use super::server::Server;
 use super::transaction::MySqlGuardedTx;
 use super::waits;
@@ -76,6 +76,7 @@ impl Statements for MySql {
     const SYNTAX: Syntax = Syntax {
         quote: "`",
         skip_locked: " FOR UPDATE SKIP LOCKED",
+        no_wait: " FOR UPDATE NOWAIT",
         numbered_placeholders: false,
         question_mark_placeholders: true,
         has_returning: false,
@@ -216,6 +217,19 @@ impl Statements for MySql {
         _: Option<Duration>,
     ) -> Result<Transaction<'static, Self>, Error> {
         Transaction::begin(connection, Some(AssertSqlSafe(begin_statements(isolation)).into_sql_str())).await
+    }
+
+    /// MySQL's shortest lock timeout is a second, so a statement that is likely to meet a lock also needs `NOWAIT`.
+    fn begin_without_waiting() -> String {
+        format!("{}; {}", waits::lower_timeout(Duration::ZERO), begin_statements(Isolation::ReadCommitted))
+    }
+
+    async fn restore_lock_timeout(connection: &mut MySqlConnection) {
+        waits::restore(connection).await;
+    }
+
+    fn is_busy(error: &Error) -> bool {
+        matches!(error_number(error), Some(LOCK_WAIT_TIMEOUT | LOCK_NOWAIT)) || Self::is_conflict(error)
     }
 
     async fn begin_fenced(

@@ -1,4 +1,4 @@
-//! Limits the lock waits of a claim, and lists the sessions that may be blocking it.
+//! Limits lock waits, and lists the sessions that may be blocking a claim.
 
 use std::time::Duration;
 
@@ -20,10 +20,15 @@ const POSSIBLE_BLOCKERS: &str = "
 /// Returns `sql` between statements that lower the session's lock timeout and restore it. MySQL cannot set it for one
 /// statement. If `sql` fails, the caller must call [`restore`].
 pub(super) fn limit(sql: &str, max_wait: Duration) -> String {
+    format!("{}; {sql}; {RESTORE}", lower_timeout(max_wait))
+}
+
+/// Returns the statements that lower the session's lock timeout until [`restore`] is called.
+pub(super) fn lower_timeout(max_wait: Duration) -> String {
     let seconds = max_wait.as_millis().div_ceil(1000).clamp(1, u32::MAX.into());
     format!(
         "SET @leasehold_timeout = @@innodb_lock_wait_timeout; \
-         SET innodb_lock_wait_timeout = CAST(LEAST(@@innodb_lock_wait_timeout, {seconds}) AS UNSIGNED); {sql}; {RESTORE}"
+         SET innodb_lock_wait_timeout = CAST(LEAST(@@innodb_lock_wait_timeout, {seconds}) AS UNSIGNED)"
     )
 }
 

@@ -29,6 +29,9 @@ const INSUFFICIENT_PRIVILEGE: &str = "42501";
 /// is waiting for this one, and PostgreSQL cannot detect that deadlock.
 const MAX_WAIT_FOR_CLAIM: Duration = Duration::from_secs(5);
 
+/// The limit for each statement and idle period of a transaction that prunes automatically.
+const AUTO_PRUNE_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Returns whether the statement has raised the mark.
 async fn claim(
     connection: &mut PgConnection,
@@ -77,6 +80,7 @@ impl Statements for Postgres {
     const SYNTAX: Syntax = Syntax {
         quote: "\"",
         skip_locked: " FOR UPDATE SKIP LOCKED",
+        no_wait: " FOR UPDATE NOWAIT",
         numbered_placeholders: true,
         question_mark_placeholders: false,
         has_returning: true,
@@ -172,6 +176,18 @@ impl Statements for Postgres {
     ) -> Result<Transaction<'static, Self>, Error> {
         Transaction::begin(connection, Some(AssertSqlSafe(sql::begin(isolation, timeout)).into_sql_str()))
             .await
+    }
+
+    /// A timeout of 0 would mean no limit.
+    fn begin_without_waiting() -> String {
+        format!(
+            "{}; SET LOCAL lock_timeout = 1",
+            sql::begin(Isolation::ReadCommitted, Some(AUTO_PRUNE_TIMEOUT))
+        )
+    }
+
+    fn is_busy(error: &Error) -> bool {
+        has_code(error, LOCK_NOT_AVAILABLE)
     }
 
     async fn begin_fenced(

@@ -9,6 +9,7 @@ use std::mem;
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _};
 use sqlx::{AssertSqlSafe, Connection as _, Error, PgConnection, Postgres, SqlStr, Transaction, raw_sql};
 
@@ -112,26 +113,44 @@ impl DerefMut for PgGuardedTx {
         let connection = taken(self.tx.as_deref_mut());
         if !connection.is_in_transaction() {
             self.is_replaced = true;
-            queue_read_only_transaction(connection);
+            queue_transaction(connection, begin_read_only);
         }
         connection
     }
 }
 
-/// Makes the connection's next statements run in a read-only transaction, without an await.
+type Begin<'c> = BoxFuture<'c, Result<Transaction<'c, Postgres>, Error>>;
+
+fn begin_read_only(connection: &mut PgConnection) -> Begin<'_> {
+    Transaction::begin(connection, Some(SqlStr::from_static("BEGIN READ ONLY")))
+}
+
+/// Makes the connection's next statements run in the transaction of `begin`, without an await.
 ///
-/// `begin_with` queues its statement and counts the transaction in its first poll. Dropping its future or its result
-/// would queue a rollback, so both are forgotten, which leaks one small allocation.
-fn queue_read_only_transaction(connection: &mut PgConnection) {
+/// sqlx queues the statement and counts the transaction in the first poll. Dropping the future or its result would queue
+/// a rollback, so both are forgotten, which leaks one small allocation.
+///
+/// # Panics
+///
+/// If the connection works, but has no transaction afterwards. sqlx does not promise what the first poll does, and
+/// nothing else can stop the caller's statement.
+fn queue_transaction(connection: &mut PgConnection, begin: fn(&mut PgConnection) -> Begin<'_>) {
+    let mut is_broken = false;
     for _ in 0..=MAX_DEFERRED_ERRORS {
-        let mut begin =
-            Transaction::<Postgres>::begin(&mut *connection, Some(SqlStr::from_static("BEGIN READ ONLY")));
-        let result = (&mut begin).now_or_never().map(|result| result.map(mem::forget));
+        let mut future = begin(connection);
+        let result = (&mut future).now_or_never().map(|result| result.map(mem::forget));
+        is_broken = matches!(result, Some(Err(Error::Io(_))));
         // After an error, sqlx has already queued that rollback.
         if !matches!(result, Some(Err(_))) {
-            return mem::forget(begin);
+            mem::forget(future);
+            break;
         }
     }
+    assert!(
+        is_broken || connection.is_in_transaction(),
+        "the fenced transaction has ended, and sqlx did not begin the read-only transaction that must replace it, so \
+         this statement would run without a fence; this version of sqlx may be incompatible with leasehold-fencing"
+    );
 }
 
 /// Stays in the same transaction, because the previous holder could write between a full rollback and
@@ -146,4 +165,27 @@ async fn roll_back_to_claim(mut tx: Transaction<'static, Postgres>) -> Result<()
     }
     result?;
     tx.commit().await
+}
+
+#[cfg(test)]
+mod tests {
+    use std::panic::{AssertUnwindSafe, catch_unwind};
+
+    use super::*;
+
+    fn begin_after_an_await(connection: &mut PgConnection) -> Begin<'_> {
+        Box::pin(async {
+            tokio::task::yield_now().await;
+            begin_read_only(connection).await
+        })
+    }
+
+    #[tokio::test]
+    async fn no_statement_passes_if_sqlx_awaits_before_it_queues_the_transaction() {
+        let Some(server) = leasehold_testdb::server::POSTGRES.get() else { return };
+        let mut connection = PgConnection::connect(&server.url).await.unwrap();
+        let panic =
+            catch_unwind(AssertUnwindSafe(|| queue_transaction(&mut connection, begin_after_an_await)));
+        assert!(panic.unwrap_err().downcast_ref::<&str>().unwrap().contains("version of sqlx"));
+    }
 }

@@ -30,6 +30,7 @@ impl Statements for Sqlite {
     const SYNTAX: Syntax = Syntax {
         quote: "\"",
         skip_locked: "",
+        no_wait: "",
         numbered_placeholders: true,
         question_mark_placeholders: true,
         has_returning: true,
@@ -84,6 +85,17 @@ impl Statements for Sqlite {
         _: Option<Duration>,
     ) -> Result<Transaction<'static, Self>, Error> {
         Transaction::begin(connection, Some("BEGIN IMMEDIATE".into_sql_str())).await
+    }
+
+    /// A deferred transaction takes the write lock at its first write. After a read, that ignores the busy timeout.
+    fn begin_without_waiting() -> String {
+        "BEGIN".to_owned()
+    }
+
+    fn is_busy(error: &Error) -> bool {
+        const SQLITE_BUSY: u32 = 5;
+        let extended_code = error.as_database_error().and_then(|error| error.code()?.parse::<u32>().ok());
+        extended_code.is_some_and(|code| code & 0xff == SQLITE_BUSY)
     }
 
     async fn begin_fenced(

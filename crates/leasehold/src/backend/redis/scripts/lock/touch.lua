@@ -6,26 +6,32 @@
 -- Replies
 --   1
 -- First write
---   PEXPIRE or HPEXPIRE, which a full server accepts. It then accepts the rest of the script too.
+--   PEXPIRE or PERSIST, which a full server accepts. It then accepts the rest of the script too.
 local key = KEYS[#KEYS]
--- With `lua-replicate-commands no`, Redis 6 would refuse a write after PTTL.
-pcall(redis.replicate_commands)
-local remaining = redis.call('PTTL', key)
-local value = remaining ~= -2 and redis.pcall('GET', key)
-local DAY = 86400000
-if type(value) == 'table' then
+local kind = redis.call('TYPE', key).ok
+if kind == 'hash' then
   local MARK_FIELD = 'leasehold:mark'
   local field_remaining = redis.pcall('HPTTL', key, 'FIELDS', '1', MARK_FIELD)[1] or -2
   if field_remaining == -2 then
-    -- The key holds no mark, so this raises the error of GET.
+    -- The key holds no mark, so this raises WRONGTYPE.
     return redis.call('GET', key)
   end
-  redis.call('HPEXPIRE', key, field_remaining >= 0 and math.max(field_remaining, 1) or DAY, 'FIELDS', '1', MARK_FIELD)
-  if field_remaining < 0 then
-    redis.call('HPERSIST', key, 'FIELDS', '1', MARK_FIELD)
+  -- The key of such a mark has no expiry.
+  if redis.acl_check_cmd('PERSIST', key) then
+    redis.call('PERSIST', key)
+  end
+  if field_remaining >= 0 then
+    redis.call('HPEXPIRE', key, math.max(field_remaining, 1), 'FIELDS', '1', MARK_FIELD)
+  else
+    redis.call('HSET', key, MARK_FIELD, redis.call('HGET', key, MARK_FIELD))
   end
   return 1
 end
+-- With `lua-replicate-commands no`, Redis 6 would refuse a write after PTTL.
+pcall(redis.replicate_commands)
+local value = kind ~= 'none' and redis.call('GET', key)
+local remaining = value and redis.call('PTTL', key) or -2
+local DAY = 86400000
 redis.call('PEXPIRE', key, remaining >= 0 and math.max(remaining, 1) or DAY)
 if not value then
   redis.call('SET', key, '', 'PX', 1)
