@@ -80,3 +80,23 @@ async fn new_server_on_loopback_causes_a_pause_only_if_it_has_loaded_keys() {
     let _guard = lock.no_wait().acquire().await.unwrap();
     assert!(!is_new || started.elapsed() >= PAUSE, "acquired after {:?}", started.elapsed());
 }
+
+#[tokio::test]
+async fn server_on_loopback_stays_new_for_longer_after_it_has_loaded_much_data() {
+    let server = Server::dedicated().await;
+    if server.lacks("rdb_last_load_keys_loaded", (7, 0)) {
+        return;
+    }
+    save_keys(&server, "1").await;
+    server.restart().await;
+    // The client estimates the time of loading from the used memory. This counts as 10 s.
+    let mut admin = server.admin().await;
+    assert_eq!(admin.call(&["SETRANGE", "large", "200000000", "x"]).await.error(), None);
+    eventually("the server has run for 3 s", TIMEOUT, async || uptime(&server).await > Some(3)).await;
+
+    let started = Instant::now();
+    let lock = client(&server).await.lock("a").unwrap();
+    let is_new = uptime(&server).await < Some(13);
+    let _guard = lock.no_wait().acquire().await.unwrap();
+    assert!(!is_new || started.elapsed() >= PAUSE, "acquired after {:?}", started.elapsed());
+}

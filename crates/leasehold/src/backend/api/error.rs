@@ -116,8 +116,8 @@ impl BackendError {
     /// Creates the error for an acquisition during the pause after a restart.
     pub(crate) fn restarted(address: &str) -> Self {
         let message = format!(
-            "{address} has restarted, so acquisitions are paused while holders check their locks; try again in a few \
-             seconds"
+            "{address} has restarted or was replaced, so acquisitions are paused while holders check their locks; try \
+             again in a few seconds"
         );
         Self::not_applied(BackendErrorKind::Refusing, message)
     }

@@ -9,7 +9,7 @@ use fred::bytes::Bytes;
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
 use fred::types::config::Config;
-use futures_util::future::{OptionFuture, join5};
+use futures_util::future::{OptionFuture, join_all, join5};
 use tokio::time::{Instant, timeout};
 
 use super::transport::{Client, Dialer, Purpose, TransportTask};
@@ -35,8 +35,8 @@ pub(crate) struct Handshake {
     pub(crate) identity: Option<Identity>,
     pub(crate) round_trip: Duration,
     pub(crate) is_cluster: bool,
-    /// The reply to `INFO server`, which is empty if the server refuses that. On a command connection, the reply to
-    /// `INFO persistence` follows it.
+    /// The reply to `INFO server`, which is empty if the server refuses that. On a command connection, the replies
+    /// to `INFO persistence` and `INFO memory` follow it.
     pub(crate) info: String,
 }
 
@@ -106,16 +106,18 @@ impl Connection {
             }
             _ => reply.map(Some),
         };
+        let more_sections: &[&str] =
+            if purpose == Purpose::Commands { &["persistence", "memory"] } else { &[] };
         let sent = Instant::now();
         let replies = join5(
             OptionFuture::from(database.map(|database| request("SELECT", &[&database.to_string()]))),
             request("CLIENT", &["SETNAME", name]),
             request("INFO", &["server"]),
             // Redis 6 takes only one section at a time.
-            OptionFuture::from((purpose == Purpose::Commands).then(|| request("INFO", &["persistence"]))),
+            join_all(more_sections.iter().map(|section| request("INFO", &[section]))),
             request("CLIENT", &["ID"]),
         );
-        let (selected, _named, info, persistence, client_id) = tokio::select! {
+        let (selected, _named, info, sections, client_id) = tokio::select! {
             biased;
             replies = replies => replies,
             // fred never completes a command that was queued after its task ended.
@@ -123,10 +125,8 @@ impl Connection {
         };
         selected.transpose()?;
         let mut info = optional(info)?.as_ref().map(to_text).unwrap_or_default();
-        if let Some(Ok(persistence)) = persistence
-            && !info.is_empty()
-        {
-            info = format!("{info}\r\n{}", to_text(&persistence));
+        if !info.is_empty() {
+            info.extend(sections.iter().flatten().map(|section| format!("\r\n{}", to_text(section))));
         }
         let identity = Identity::new(&info, optional(client_id)?.and_then(|id| id.as_i64()));
         let is_cluster = mode(&info) == Some("cluster");

@@ -107,8 +107,9 @@ impl NodeState {
         // A server of a quorum casts no vote until it has settled, so it needs no pause.
         if !self.config.is_in_quorum {
             process.pause_after_loading(&self.errors.loading);
-            if self.process().run_id.is_some() {
-                process.pause_if_young(info);
+            let previous = self.process();
+            if previous.run_id.is_some() {
+                process.pause_if_holds_may_be_lost(info, &previous);
             } else {
                 process.set_first_pause(info, self.endpoint.is_local(session.client.resolved_address()));
             }
@@ -266,8 +267,14 @@ impl NodeState {
     /// Reconnects if an error reply shows that the server is a replica, because its address may have moved.
     pub(super) fn check_demotion(&self, reply: &str) {
         if is_demotion(reply) {
-            self.links.note_demotion();
+            self.note_demotion();
         }
+    }
+
+    /// Reconnects, because the server refuses writes.
+    pub(super) fn note_demotion(&self) {
+        self.process().set_is_replica(true);
+        self.links.note_demotion();
     }
 
     /// Calls a script, over `link` if that is usable, **without waiting for replicas.** A change needs `calls::write`.

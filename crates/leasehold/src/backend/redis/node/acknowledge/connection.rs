@@ -83,7 +83,7 @@ impl AckConnection {
     /// Moves the links to the new primary that this connection has reached. Only their process has a count and a pause.
     async fn once_links_follow(self, state: &NodeState) -> Result<Self> {
         if !self.is_current(state) {
-            state.links.note_demotion();
+            state.note_demotion();
         }
         let followed = state.links.wait_for(|| self.is_current(state).then_some(()));
         timeout(state.command_timeout(), followed).await.map_err(|_| {
@@ -180,7 +180,7 @@ pub(super) fn read_wait(state: &NodeState, ack: Ack, reply: &Result<Value, Error
         },
         Ok(_) => return Err(BackendError::unexpected_reply(command)),
         Err(error) if shows_replica(error) => {
-            state.links.note_demotion();
+            state.note_demotion();
             let message = format!("{server} is no longer a primary, so no replica acknowledged the write");
             return Err(BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message));
         }

@@ -8,6 +8,7 @@ pub(super) mod monitor;
 mod reader;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
@@ -25,7 +26,11 @@ use crate::lease::RunId;
 const PAUSE: Duration = Duration::from_secs(3);
 
 /// A process with at least this uptime, in seconds, has not just restarted. It is usually a promoted replica.
-const SETTLED_UPTIME: i64 = 60;
+const SETTLED_UPTIME: u64 = 60;
+
+/// A server is assumed to load at least this many keys, and this many bytes, in a second.
+const LOADED_KEYS_PER_SECOND: u64 = 50_000;
+const LOADED_BYTES_PER_SECOND: u64 = 20_000_000;
 
 /// The default value stands for the process until the first connection opens.
 #[derive(Default)]
@@ -46,6 +51,8 @@ pub(crate) struct Process {
     pause: Observable<Option<BackendError>>,
     /// Pauses acquisitions at once, until the [`monitor`] takes over with `pause`.
     loading: Arc<Loading>,
+    /// The process has refused a write, or its latest `INFO` shows a replica.
+    is_replica: AtomicBool,
     address: String,
 }
 
@@ -67,11 +74,22 @@ impl Process {
         self.loading = Arc::clone(loading);
     }
 
-    /// Pauses acquisitions if `info` shows that the process has just started. The [`monitor`] ends the pause.
-    pub(super) fn pause_if_young(&self, info: &str) {
-        if uptime(info).is_some_and(|uptime| uptime < SETTLED_UPTIME) {
+    /// Pauses acquisitions if the process may lack the holds of the `previous` one, because it has just started or was not
+    /// waited for. The [`monitor`] ends the pause.
+    pub(super) fn pause_if_holds_may_be_lost(&self, info: &str, previous: &Self) {
+        let is_young = uptime(info).is_some_and(|uptime| uptime < SETTLED_UPTIME.cast_signed());
+        if is_young || previous.was_primary_without_replica() {
             self.pause.replace(Some(BackendError::restarted(&self.address)));
         }
+    }
+
+    /// A primary that has become a replica was replaced on purpose, as by `FAILOVER`, which loses no write.
+    fn was_primary_without_replica(&self) -> bool {
+        self.replicas.latest_count() == Some(0) && !self.is_replica.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_is_replica(&self, is_replica: bool) {
+        self.is_replica.store(is_replica, Ordering::Relaxed);
     }
 
     /// Delays acquisitions on the first process that a node reaches, if that may have restarted just before.
@@ -101,27 +119,55 @@ impl Process {
 /// Returns how long a new client waits before its first acquisition. Tests start a local server, and use it at once.
 fn first_pause(info: &str, is_local: bool) -> Duration {
     // The uptime is negative if the server's clock was set back.
-    let Some(seconds) = uptime(info).filter(|seconds| *seconds >= 0) else { return Duration::ZERO };
-    let rest = PAUSE.saturating_sub(Duration::from_secs(seconds.unsigned_abs()));
-    let is_young = if is_local { !rest.is_zero() } else { seconds < SETTLED_UPTIME };
-    if is_young && has_loaded_keys(info) {
+    let Some(seconds) = uptime(info).and_then(|seconds| u64::try_from(seconds).ok()) else {
+        return Duration::ZERO;
+    };
+    let young_seconds = if is_local { PAUSE.as_secs() } else { SETTLED_UPTIME };
+    if loading_seconds(info).is_some_and(|loading| seconds < young_seconds + loading) {
         // Loading may have taken all of the uptime.
         PAUSE
     } else if is_local {
         Duration::ZERO
     } else {
-        rest
+        PAUSE.saturating_sub(Duration::from_secs(seconds))
     }
 }
 
-/// Returns `true` if `INFO persistence` shows a snapshot that had keys. Redis 6 does not report that.
-fn has_loaded_keys(info: &str) -> bool {
-    ["rdb_last_load_keys_loaded:", "rdb_last_load_keys_expired:"]
-        .into_iter()
-        .any(|name| info_field(info, name).is_some_and(|count| count != "0"))
+/// Estimates how many whole seconds the server has spent on its snapshot. Returns `None` if that had no keys, or if the
+/// server does not report them, like Redis 6.
+fn loading_seconds(info: &str) -> Option<u64> {
+    let number = |name| info_field(info, name).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
+    let keys = number("rdb_last_load_keys_loaded:").saturating_add(number("rdb_last_load_keys_expired:"));
+    let seconds = u64::max(keys / LOADED_KEYS_PER_SECOND, number("used_memory:") / LOADED_BYTES_PER_SECOND);
+    (keys > 0).then_some(seconds)
 }
 
 /// Returns the uptime in seconds from a reply to `INFO server`.
 fn uptime(info: &str) -> Option<i64> {
     info_field(info, "uptime_in_seconds:")?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_snapshot_keeps_a_server_young_for_longer() {
+        for (keys, bytes, is_local, young_seconds) in [
+            (0, 200_000_000, true, 0),
+            (49_999, 19_000_000, true, 3),
+            (500_000, 40_000_000, true, 13),
+            (200, 200_000_000, true, 13),
+            (1, 1_000_000, false, 60),
+            (5_000_000, 40_000_000, false, 160),
+        ] {
+            let pauses = |uptime: &u32| {
+                let info = format!(
+                    "uptime_in_seconds:{uptime}\r\nrdb_last_load_keys_loaded:{keys}\r\nused_memory:{bytes}\r\n"
+                );
+                first_pause(&info, is_local) == PAUSE
+            };
+            assert_eq!((0..1000).filter(pauses).count(), young_seconds, "{keys} keys, {bytes} bytes");
+        }
+    }
 }

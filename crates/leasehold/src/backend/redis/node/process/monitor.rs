@@ -14,7 +14,7 @@ use super::reader::Reader;
 use super::{PAUSE, Process};
 use crate::backend::api::{BackendError, Locks, Push, Result};
 use crate::backend::redis::conn::Link;
-use crate::backend::redis::conn::connection::{to_bytes, to_text};
+use crate::backend::redis::conn::connection::{info_field, to_bytes, to_text};
 use crate::backend::redis::node::acknowledge::counter::Counter;
 use crate::backend::redis::node::acknowledge::listing::Listing;
 use crate::backend::redis::node::state::NodeState;
@@ -65,7 +65,7 @@ async fn end_pauses(state: &NodeState, process: &Process) {
 
 /// Checks this client's holds, and waits until other clients have had the time to check theirs.
 async fn wait_for_holders(state: &NodeState, process: &Process) {
-    info!(server = state.address(), pause = ?PAUSE, "the server has restarted; pausing acquisitions");
+    info!(server = state.address(), pause = ?PAUSE, "the server has restarted or was replaced; pausing acquisitions");
     // A server that is loading its data accepts connections, but cannot tell a holder of its loss yet.
     let mut failures = 0_u32;
     while let Some(error) = state.command("PING", Vec::new()).await.err().filter(BackendError::may_recover) {
@@ -111,6 +111,9 @@ async fn check(
     counter: &mut Counter<'_>,
 ) -> Result<()> {
     let info = reader.read().await?;
+    if let Some(role) = info_field(&info, "role:") {
+        process.set_is_replica(role != "master");
+    }
     process.eviction.note_reading(state.address(), &info);
     state.reported.check_info(state.address(), &info);
     counter.update(Listing::parse(&info, process.channel_id.is_some())).await

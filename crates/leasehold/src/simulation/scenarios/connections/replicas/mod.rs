@@ -9,6 +9,7 @@ mod falling;
 mod first_count;
 mod growth;
 mod leases;
+mod promotion;
 mod proxy;
 mod restricted;
 mod rising;
