@@ -9,6 +9,8 @@ const DAY: Duration = Duration::from_hours(24);
 const MALFORMED: &str = "expected a number and a unit (ms, s, m, h, d), for example 30s or 500ms";
 const OUT_OF_RANGE: &str = "the number is out of range";
 pub(crate) const AMBIGUOUS: &str = "M can mean minutes or months; write m for minutes, or PT5M in ISO 8601";
+const PROBABLY_MILLISECONDS: &str =
+    "a number without a unit is in seconds, but this one looks like milliseconds; add the unit s or ms";
 
 /// Parses a duration such as `30s`, `1H`, `1h 30m` or `PT30S`. A number without a unit is in seconds.
 pub(crate) fn parse(text: &str) -> Result<Duration, &'static str> {
@@ -20,6 +22,20 @@ pub(crate) fn parse(text: &str) -> Result<Duration, &'static str> {
     match text.strip_prefix(['P', 'p']) {
         Some(rest) => iso_8601(&rest.to_ascii_lowercase().replace(',', ".")),
         None => sum(text, |unit| if unit == "M" { Err(AMBIGUOUS) } else { Ok(()) }),
+    }
+}
+
+/// Like [`parse`], for a time that Redisson and `ShedLock` take in milliseconds, such as a lease. Refuses a multiple of 1,000
+/// without a unit, unless it is a whole number of hours up to a day.
+pub(crate) fn parse_hold_time(text: &str) -> Result<Duration, &'static str> {
+    let time = parse(text)?;
+    let is_multiple_of = |seconds| time.subsec_nanos() == 0 && time.as_secs().is_multiple_of(seconds);
+    let has_no_unit = text.trim().parse::<f64>().is_ok();
+    let is_whole_hours = is_multiple_of(3_600) && time <= DAY;
+    if has_no_unit && is_multiple_of(1_000) && !is_whole_hours {
+        Err(PROBABLY_MILLISECONDS)
+    } else {
+        Ok(time)
     }
 }
 

@@ -129,6 +129,11 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     duration::parse(clean(text)).map_err(str::to_owned)
 }
 
+/// Parses a lease, or a limit on a hold.
+pub(crate) fn parse_hold_time(text: &str) -> Result<Duration, String> {
+    duration::parse_hold_time(clean(text)).map_err(str::to_owned)
+}
+
 /// Whether `c` is white space or a byte order mark.
 pub(crate) fn is_padding(c: char) -> bool {
     c.is_whitespace() || c == '\u{feff}'

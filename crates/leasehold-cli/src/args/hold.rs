@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::help::examples;
 use super::value;
-use crate::text::parse_duration;
+use crate::text::{parse_duration, parse_hold_time};
 
 /// The options that `run` and `acquire` share.
 #[derive(clap::Args)]
@@ -47,7 +47,7 @@ pub(crate) struct HoldOptions {
     /// after 10s, so that a job survives a failover. A scheduled job gets that at its start, unless it is due again within
     /// two minutes. [default: 30s, but `acquire` has no default]
     #[arg(
-        long, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_TTL", hide_env_values = true,
+        long, value_name = "TIME", value_parser = parse_hold_time, env = "LEASEHOLD_TTL", hide_env_values = true,
         help_heading = "Lock"
     )]
     pub(crate) ttl: Option<Duration>,
@@ -103,7 +103,7 @@ pub(crate) struct Renew {
     pub(crate) hold: String,
 
     /// Length of the new lease [default: the same as before]
-    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_hold_time)]
     pub(crate) ttl: Option<Duration>,
 }
 

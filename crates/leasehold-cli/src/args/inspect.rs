@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::help::examples;
 use super::value::{self, TokenArg};
-use crate::text::parse_duration;
+use crate::text::{parse_duration, parse_hold_time};
 
 #[derive(clap::Args)]
 pub(crate) struct Values {
@@ -322,7 +322,7 @@ pub(crate) enum FenceCommand {
 ]))]
 pub(crate) struct Doctor {
     /// The lease that must outlast a failure [default: 30s, which can grow to 60s]
-    #[arg(long, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_TTL", hide_env_values = true)]
+    #[arg(long, value_name = "TIME", value_parser = parse_hold_time, env = "LEASEHOLD_TTL", hide_env_values = true)]
     pub(crate) ttl: Option<Duration>,
 
     /// Print one line of JSON per finding

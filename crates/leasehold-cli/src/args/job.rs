@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::text::parse_duration;
+use crate::text::{parse_duration, parse_hold_time};
 
 /// The job's program and its supervision, which `run` and `cron` share.
 #[derive(clap::Args)]
@@ -26,7 +26,7 @@ pub(crate) struct JobOptions {
     /// [default: no limit]
     ///
     /// If `run` gives up on a lock whose holder is older than both TIME and one hour, it warns even with -q and -E 0.
-    #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = "Lock")]
+    #[arg(long, value_name = "TIME", value_parser = parse_hold_time, help_heading = "Lock")]
     pub(crate) max_hold: Option<Duration>,
 
     /// If the lock is lost: terminate, notify or ignore

@@ -82,7 +82,8 @@ fn has_hand_off_with_hyphen() -> bool {
 /// Formats of values:
 ///
 /// A TIME is written as 30s, 500ms, 1h30m, 1H, PT30S (ISO 8601) or a number of seconds. 5M is refused, because it can
-/// mean minutes or months. A path that begins with ~/ starts at the home directory.
+/// mean minutes or months. For --ttl, --min-hold and --max-hold, a multiple of 1000 needs a unit, because it may be meant
+/// as milliseconds, unless it is whole hours up to a day. A path that begins with ~/ starts at the home directory.
 ///
 /// White space, a byte order mark and a pair of quotes are ignored around a URL, user, path, time, token or hand-off
 /// string. A lock name, pattern or prefix is refused if it begins or ends with white space or a byte order mark. The

@@ -7,7 +7,7 @@ use super::hold::LockOptions;
 use super::job::JobOptions;
 use super::schedule::SlotOptions;
 use crate::exit;
-use crate::text::parse_duration;
+use crate::text::{parse_duration, parse_hold_time};
 
 /// The table of exit codes in the long help of `run`.
 const EXIT_CODES: &str = "  the job's  The job ran and held the lock throughout
@@ -145,7 +145,7 @@ pub(crate) struct Run {
     ///
     /// This applies even if the job ends sooner. It works only with an exclusive lock, and without a slot.
     #[arg(
-        long, value_name = "TIME", value_parser = parse_duration, default_value = "0s", help_heading = "Lock"
+        long, value_name = "TIME", value_parser = parse_hold_time, default_value = "0s", help_heading = "Lock"
     )]
     pub(crate) min_hold: Duration,
 

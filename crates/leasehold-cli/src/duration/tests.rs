@@ -66,6 +66,16 @@ fn refuses_ambiguous_and_malformed_input() {
     }
 }
 
+#[test]
+fn a_hold_time_that_is_probably_in_milliseconds_needs_a_unit() {
+    for text in ["1000", "60000", " 30000.0\r", "6e4", "90000", "3600000"] {
+        assert_eq!(parse_hold_time(text), Err(PROBABLY_MILLISECONDS), "{text}");
+    }
+    for text in ["0", "600", "1800", "1000.5", "18000", "72000", "86400", "60000s", "60000ms", "PT1000S"] {
+        assert_eq!(parse_hold_time(text), Ok(parse(text).unwrap()), "{text}");
+    }
+}
+
 /// `LEASEHOLD_TEST_SEED=n` generates different cases.
 fn seeded() -> ProptestConfig {
     let seed = std::env::var("LEASEHOLD_TEST_SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(1);

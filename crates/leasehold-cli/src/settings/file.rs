@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, de};
 
 use super::input::{self, FileOption};
 use crate::exit::{self, Failure};
-use crate::text::{clean, is_padding, parse_duration};
+use crate::text::{clean, is_padding, parse_duration, parse_hold_time};
 use crate::{args, redact};
 
 /// The contents of the configuration file. Keys are the long option names, with `-` or `_`.
@@ -34,7 +34,7 @@ pub(crate) struct File {
     pub(super) prefix: Option<String>,
     #[serde(deserialize_with = "duration")]
     pub(super) timeout: Option<Duration>,
-    #[serde(deserialize_with = "duration")]
+    #[serde(deserialize_with = "hold_time")]
     pub(crate) ttl: Option<Duration>,
     #[serde(deserialize_with = "duration", alias = "kill_after")]
     pub(crate) kill_after: Option<Duration>,
@@ -140,19 +140,26 @@ fn prefix<'de, D: Deserializer<'de>>(value: D) -> Result<Option<String>, D::Erro
     Ok(Some(prefix))
 }
 
-/// Deserializes a duration in command-line syntax, or a number of seconds.
 fn duration<'de, D: Deserializer<'de>>(value: D) -> Result<Option<Duration>, D::Error> {
+    parse_duration(&time_text(value)?).map(Some).map_err(de::Error::custom)
+}
+
+fn hold_time<'de, D: Deserializer<'de>>(value: D) -> Result<Option<Duration>, D::Error> {
+    parse_hold_time(&time_text(value)?).map(Some).map_err(de::Error::custom)
+}
+
+/// Deserializes a time in command-line syntax, or a number of seconds, as text.
+fn time_text<'de, D: Deserializer<'de>>(value: D) -> Result<String, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
     enum Value {
         Text(String),
         Seconds(f64),
     }
-    let parsed = match Value::deserialize(value)? {
-        Value::Text(text) => parse_duration(&text),
-        Value::Seconds(seconds) => parse_duration(&seconds.to_string()),
-    };
-    parsed.map(Some).map_err(de::Error::custom)
+    Ok(match Value::deserialize(value)? {
+        Value::Text(text) => text,
+        Value::Seconds(seconds) => seconds.to_string(),
+    })
 }
 
 /// Deserializes a whole number, with or without quotes.

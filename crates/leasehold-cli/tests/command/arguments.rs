@@ -2,7 +2,7 @@
 
 use leasehold_testkit::Server;
 
-use crate::support::{Output, client, execute, execute_with_short_wait, leasehold, read_until};
+use crate::support::{Output, client, execute, execute_with_short_wait, leasehold, read_until, temp_dir};
 
 /// Runs the command with the arguments in `line`, which are separated by single spaces.
 async fn call(server: &Server, line: &str) -> Output {
@@ -35,6 +35,33 @@ async fn the_options_of_flock_limit_the_wait() {
     for line in ["run other -x --shared true", "run other -x --permits 2 true"] {
         assert_usage_error(&server, line, "cannot be used with").await;
     }
+}
+
+#[tokio::test]
+async fn a_hold_time_that_looks_like_milliseconds_is_refused_from_every_source() {
+    const ADVICE: &str = "add the unit s or ms";
+    let server = Server::start().await;
+    for line in [
+        "run job --min-hold 60000 true",
+        "run job --max-hold 60000 true",
+        "run job --ttl 30000 true",
+        "cron job @daily --max-hold 60000 true",
+        "acquire job --ttl 30000",
+        "renew hold --ttl 30000",
+        "doctor --ttl 30000",
+    ] {
+        assert_usage_error(&server, line, ADVICE).await;
+    }
+    let file = temp_dir("milliseconds").join("leasehold.toml");
+    std::fs::write(&file, "ttl = 30000").unwrap();
+    for (variable, value, code) in
+        [("LEASEHOLD_TTL", "30000", 64), ("LEASEHOLD_CONFIG", file.to_str().unwrap(), 78)]
+    {
+        let output = execute(leasehold(&server, &["run", "job", "true"]).env(variable, value)).await;
+        assert!(output.code == Some(code) && output.err.contains(ADVICE), "{output:?}");
+    }
+    let output = call(&server, "run job -w 60000 --max-hold 60000ms true").await;
+    assert_eq!(output.code, Some(0), "{output:?}");
 }
 
 #[tokio::test]
