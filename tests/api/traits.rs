@@ -8,6 +8,40 @@ use leasehold::{CancellationToken, HoldState, LostReason, Schedule, Slot};
 use leasehold_fencing::{Holding, Mark, Reissue as _};
 use serde_json::{json, to_value};
 
+/// The compiler checks this.
+#[test]
+fn public_types_are_send_and_sync() {
+    const fn check<T: Send + Sync + 'static>() {}
+    macro_rules! check_all {
+        ($module:path: $($name:ident $(<$($argument:ty),*>)?),* $(,)?) => {{
+            use $module as module;
+            $(check::<module::$name $(<$($argument),*>)?>();)*
+        }};
+    }
+    check_all!(leasehold:
+        Busy, Client, ClientBuilder, Done<()>, Error, ErrorKind, Guard, Held, Lock, Outcome, Token, Tokens);
+    check_all!(leasehold::connection: Ack, AnyClient, ConnectionInfo, Credentials, Health, QuorumClient, Topology);
+    check_all!(leasehold::election: Election, Leader, Leadership);
+    check_all!(leasehold::errors: LostReason, Phase, Refused);
+    check_all!(leasehold::holds: HandOff, HoldEnd, HoldState, Owner, States);
+    check_all!(leasehold::inspection:
+        ClientHolder, Contents, Evicted, FoundKey, Holder, Inspection, Kind, Listing<()>, Remaining, Scan, Seen,
+        SeenForeign, SeenHold, SeenRedisson, SeenShares, SeenWaiter, StopOutcome, Watch<()>);
+    check_all!(leasehold::jobs:
+        FailedAttempt, JobStatus, Missed, Once<(), ()>, Pause, Ran<()>, RunLimit, Schedule, Scheduler, Slot,
+        SlotAttempt, Success);
+    check_all!(leasehold::locks:
+        AllGuard, AllHeld, AllLocks, Barrier, Latch, NumberedPermits, Permit, RwLock, Semaphore);
+    check_all!(leasehold::memory: Store);
+    check_all!(leasehold::blocking:
+        AllGuard, AllHeld, AllLocks, AnyClient, Barrier, Client, Election, FoundKey, Guard, Held, Latch, Leadership,
+        Listing<()>, Lock, NumberedPermits, Permit, QuorumClient, RwLock, Scan, Scheduler, Semaphore, States, Watch<()>);
+    check_all!(leasehold_fencing:
+        FenceError, FencedCommand, FencedObject, Gate, Issuer, IssueError, Mark, Memory<()>, MemoryClaim<()>,
+        MySqlFence, MySqlRowFence, ObjectFence, PgFence, PgRowFence, RedisClaim, RedisFence, SqliteFence,
+        SqliteRowFence);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_cloned_builder_has_its_own_options() {
     let base = Store::new().builder().prefix("app:");

@@ -6,7 +6,8 @@
 
 use std::time::Duration;
 
-use leasehold::{Client, OpenSlot, Seen, Slot, blocking};
+use leasehold::__command::OpenSlot;
+use leasehold::{Client, Seen, Slot, blocking};
 
 const TIME: Duration = Duration::from_secs(1);
 
@@ -51,12 +52,7 @@ async fn async_api(client: &Client, slot: &Slot, open: &OpenSlot, seen: &Seen) -
     Ok(())
 }
 
-fn blocking_api(
-    client: &blocking::Client,
-    slot: &Slot,
-    open: &blocking::OpenSlot,
-    seen: &Seen,
-) -> anyhow::Result<()> {
+fn blocking_api(client: &blocking::Client, slot: &Slot, seen: &Seen) -> anyhow::Result<()> {
     let lock = client.lock("a")?;
     let election = client.election("a")?;
     let latch = client.latch("a")?;
@@ -70,8 +66,6 @@ fn blocking_api(
         lock.once(slot, job)?;
         lock.max_wait(TIME);
         election.no_wait();
-        lock.check_slot(slot)?;
-        open.start(&guard)?;
         lock.no_wait().acquire()?;
         lock.force_release(seen)?;
         client.all(["a"])?.run(|_| ())?;

@@ -4,7 +4,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use leasehold::{Client, ErrorKind, Held, Lock, Once, Ran, Slot, SlotState, Success};
+use leasehold::__command::SlotState;
+use leasehold::{Client, ErrorKind, Held, Lock, Once, Ran, Slot, Success};
 use leasehold_testkit::checkers::{Rule, assert_rules};
 use leasehold_testkit::{Event, Recorder, Server, eventually, scale_timeout};
 use tokio::task::JoinSet;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use leasehold::__failover::{Detector, HeldBy};
+use leasehold::__command::{Detector, HeldBy};
 use leasehold::memory::Store;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -102,6 +102,27 @@ fn every_program_that_shuts_down_handles_term() {
         }
     }
     assert!(count >= 3, "only {count} programs were found");
+}
+
+/// rustdoc does not list the names that a glob re-exports.
+#[test]
+fn the_crate_root_names_each_type_that_the_manual_imports_from_it() {
+    let words = |text: &str| -> Vec<String> {
+        let words = text.split(|character: char| !character.is_alphanumeric());
+        words.filter(|word| word.starts_with(char::is_uppercase)).map(str::to_owned).collect()
+    };
+    let statements = |text: &str, start: &str| -> Vec<String> {
+        text.split(start).skip(1).flat_map(|rest| words(rest.split(';').next().unwrap())).collect()
+    };
+    let listed =
+        statements(&fs::read_to_string(root().join("crates/leasehold/src/lib.rs")).unwrap(), "\npub use ");
+    let mut files = vec![root().join("README.md")];
+    collect_files(&root().join("docs"), &mut files);
+    let pages = files.iter().filter_map(|file| fs::read_to_string(file).ok());
+    let mut imported: Vec<_> = pages.flat_map(|page| statements(&page, "use leasehold::{")).collect();
+    assert!(imported.contains(&"Slot".to_owned()));
+    imported.retain(|name| !listed.contains(name));
+    assert_eq!(imported, [""; 0]);
 }
 
 /// Closes the client while spawned work makes 20 calls under a semaphore of 5. Returns how many of them finish.

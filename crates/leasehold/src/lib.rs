@@ -106,7 +106,20 @@ pub use leasehold_fencing::{Token, Tokens};
 pub use primitives::Lock;
 pub use tokio_util::sync::CancellationToken;
 pub use types::{Busy, Done, Error, ErrorKind};
-#[doc(hidden)]
+// The globs below include these. They are the names that the manual imports, which rustdoc should list.
+#[cfg(feature = "schedule")]
+#[doc(no_inline)]
+pub use jobs::{Schedule, Scheduler};
+#[doc(no_inline)]
+pub use {
+    connection::QuorumClient,
+    election::{Election, Leader},
+    inspection::{ClientHolder, Holder, Watch},
+    jobs::{Slot, SlotAttempt, Success},
+    locks::RwLock,
+};
+
+#[doc(no_inline)]
 pub use {connection::*, election::*, errors::*, holds::*, inspection::*, jobs::*, locks::*};
 
 /// Addresses, logins, deployments and health checks.
@@ -166,9 +179,16 @@ pub mod locks {
     pub use crate::primitives::{AllLocks, Barrier, HoldOptions, Latch, NumberedPermits, RwLock, Semaphore};
 }
 
-/// For the `leasehold` command. Not part of the public API.
+/// What only the `leasehold` command needs. **It is not stable,** and can change in any release.
+///
+/// The same applies to each method of this crate that is hidden from the documentation, such as `Lock::check_slot` and
+/// `Scheduler::next`.
 #[doc(hidden)]
-pub mod __failover {
+pub mod __command {
+    pub use crate::job_records::rfc3339::{format as format_rfc3339, parse as parse_rfc3339};
+    pub use crate::jobs::attempt::Start;
+    pub use crate::jobs::open_slot::{OpenSlot, SlotState};
+    pub use crate::jobs::slot_run::SlotRun;
     pub use crate::types::failover::{
         COSTLY_WAIT, Detector, GROWN_LEASE, HeldBy, LOST_REPLICA_PAUSE, SLOW_WAIT,
     };

@@ -35,6 +35,6 @@
 //! # Differences from a server
 //!
 //! Requests take no time and their replies are never lost. There are no foreign keys, replicas or quorum clients.
-//! [`Client::primaries`](crate::Client::primaries) is empty. A store is not shared between processes.
+//! A store is not shared between processes.
 
 pub use crate::client::memory::Store;

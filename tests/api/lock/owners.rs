@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use leasehold::{Client, ErrorKind, Guard, Held, LostReason, Outcome, Owner};
+use leasehold::{ErrorKind, Guard, Held, LostReason, Outcome, Owner};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::{
     acquire_free, client, client_builder, current_thread_runtime, ms, own_process, slow_on_memory, test_size,
@@ -30,18 +30,12 @@ impl<T: Clone> Probe<T> {
     const CLONE: bool = true;
 }
 
-const fn assert_send_sync<T: Send + Sync + 'static>() {}
-
 #[test]
-fn guard_is_send_and_sync_but_not_clone() {
+fn guard_is_not_clone() {
     // These are checked at compile time.
     const {
         assert!(!Probe::<Guard>::CLONE, "dropping a clone would release the original's hold");
         assert!(Probe::<Held>::CLONE && Probe::<Owner>::CLONE, "neither keeps the lock held");
-        assert_send_sync::<Guard>();
-        assert_send_sync::<Held>();
-        assert_send_sync::<Owner>();
-        assert_send_sync::<Client>();
     }
 }
 

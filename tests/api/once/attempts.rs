@@ -3,7 +3,8 @@
 use std::future::pending;
 use std::time::Duration;
 
-use leasehold::{ErrorKind, Held, Outcome, Slot, Start};
+use leasehold::__command::Start;
+use leasehold::{ErrorKind, Held, Outcome, Slot};
 use leasehold_testkit::Server;
 use leasehold_tests::{Limited, acquire_free, client, client_builder, ms};
 

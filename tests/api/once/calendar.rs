@@ -33,7 +33,7 @@ async fn cancel(lock: &Lock, slot: &Slot) {
     // A dropped call of `once` leaves the same record, but keeps the lock for another second.
     let open = expect_open(lock, slot).await;
     let started = lock.run(async |held| open.start(&held).await).await.unwrap().into_result().unwrap();
-    assert!(matches!(started, leasehold::Start::Attempt(_)), "{started:?}");
+    assert!(matches!(started, leasehold::__command::Start::Attempt(_)), "{started:?}");
 }
 
 /// Returns the slot for which the job is reported as failed.

@@ -2,7 +2,8 @@
 
 use std::future::pending;
 
-use leasehold::{CancellationToken, Error, Held, Lock, Once, Slot, Start};
+use leasehold::__command::Start;
+use leasehold::{CancellationToken, Error, Held, Lock, Once, Slot};
 use leasehold_testkit::Server;
 use leasehold_tests::log::Log;
 use leasehold_tests::{acquire_free, client, client_builder};

@@ -3,7 +3,8 @@
 use std::future::pending;
 use std::time::Duration;
 
-use leasehold::{ErrorKind, Evicted, Lock, LostReason, Once, Outcome, Seen, Slot, Start};
+use leasehold::__command::Start;
+use leasehold::{ErrorKind, Evicted, Lock, LostReason, Once, Outcome, Seen, Slot};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::memory::keep_real_time;
 use leasehold_tests::{Limited, acquire_free, client, client_builder, ms};

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use leasehold::{Client, ErrorKind, Slot, Start};
+use leasehold::__command::Start;
+use leasehold::{Client, ErrorKind, Slot};
 use leasehold_testkit::{Server, keys, stats};
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
 use leasehold_tests::{acquire_free, client, redis_only};

@@ -2,7 +2,8 @@
 
 use std::fmt::Debug;
 
-use leasehold::{Error, Held, JobStatus, Lock, Once, OpenSlot, Ran, Schedule, Slot, SlotState, Success};
+use leasehold::__command::{OpenSlot, SlotState};
+use leasehold::{Error, Held, JobStatus, Lock, Once, Ran, Schedule, Slot, Success};
 
 pub(super) fn named(name: &str) -> Slot {
     Slot::named(name, leasehold_tests::WEEK).unwrap()

@@ -255,14 +255,12 @@ fn every_async_method_has_a_blocking_counterpart() {
 
 #[test]
 fn work_runs_until_it_succeeds_in_a_slot() {
-    use leasehold::blocking::SlotState;
-    use leasehold::{Once, Slot, Start};
+    use leasehold::{Once, Slot};
 
     let (_server, one, two) = two_clients();
     let lock = one.lock("a").unwrap();
     let rival = two.lock("a").unwrap();
     let slot = Slot::named("monday", leasehold_tests::WEEK).unwrap();
-    let SlotState::Open(open) = rival.check_slot(&slot).unwrap() else { panic!("the slot is closed") };
     assert!(matches!(lock.once(&slot, |_| Err::<(), _>(7)), Ok(Once::Failed(7))));
     // The output does not have to be `Send`.
     let work = |_| {
@@ -276,8 +274,6 @@ fn work_runs_until_it_succeeds_in_a_slot() {
     let late = rival.once(&slot, |_| Err::<(), _>("the work ran again")).unwrap();
     assert!(matches!(&late, Once::AlreadyDone(success) if success.token() == token), "{late:?}");
     assert_eq!(rival.last_success().unwrap().unwrap().token(), token);
-    let start = open.start(&rival.acquire().unwrap()).unwrap();
-    assert!(matches!(&start, Start::AlreadyDone(success) if success.token() == token), "{start:?}");
 }
 
 #[test]

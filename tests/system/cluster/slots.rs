@@ -1,6 +1,7 @@
 //! The slots of `Lock::once` across migrations and failovers.
 
-use leasehold::{Ack, ErrorKind, Slot, SlotState};
+use leasehold::__command::SlotState;
+use leasehold::{Ack, ErrorKind, Slot};
 use leasehold_testkit::{Cluster, Failover, Replicated};
 use leasehold_tests::ms;
 use leasehold_tests::rng::Rng;

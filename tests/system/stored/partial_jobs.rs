@@ -2,7 +2,8 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use leasehold::{Once, Slot, SlotState};
+use leasehold::__command::SlotState;
+use leasehold::{Once, Slot};
 use leasehold_testkit::Server;
 use leasehold_tests::client;
 

@@ -20,7 +20,7 @@ mod topology;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use leasehold::__failover::{DEFAULT_LEASE, Detector};
+use leasehold::__command::{DEFAULT_LEASE, Detector};
 use leasehold::{Outcome, Topology};
 use tokio::time::Instant;
 

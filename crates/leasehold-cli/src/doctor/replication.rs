@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use leasehold::__failover::{COSTLY_WAIT, SLOW_WAIT};
-use leasehold::__failover::{HeldBy, LOST_REPLICA_PAUSE};
+use leasehold::__command::{COSTLY_WAIT, SLOW_WAIT};
+use leasehold::__command::{HeldBy, LOST_REPLICA_PAUSE};
 
 use super::finding::{Finding, Grade};
 use super::server_info::ServerInfo;

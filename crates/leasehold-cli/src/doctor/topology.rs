@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::__failover::{Detector, GROWN_LEASE, HeldBy};
+use leasehold::__command::{Detector, GROWN_LEASE, HeldBy};
 use leasehold::{ConnectionInfo, Topology};
 
 use super::checks::REPLICA_TOLERANCE_MS;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use leasehold::{Guard, LostReason, OpenSlot, Scheduler, SlotAttempt};
+use leasehold::__command::OpenSlot;
+use leasehold::{Guard, LostReason, Scheduler, SlotAttempt};
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 

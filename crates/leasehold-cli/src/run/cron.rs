@@ -18,7 +18,8 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::{Duration, SystemTime};
 
-use leasehold::{Client, Lock, Scheduler, Slot, SlotRun, SlotState};
+use leasehold::__command::{SlotRun, SlotState};
+use leasehold::{Client, Lock, Scheduler, Slot};
 use nix::libc;
 use nix::unistd::{ForkResult, Pid, getpid, setsid};
 use tokio::io::AsyncReadExt as _;

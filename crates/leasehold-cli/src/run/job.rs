@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::time::Duration;
 
-use leasehold::__failover::DEFAULT_LEASE;
+use leasehold::__command::DEFAULT_LEASE;
 use leasehold::{Guard, SlotAttempt, Token};
 use nix::sys::signal::{SigSet, Signal};
 

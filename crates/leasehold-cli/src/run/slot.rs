@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use leasehold::{Client, ErrorKind, JobStatus, Lock, OpenSlot, Schedule, Slot, SlotState, Start, Success};
+use leasehold::__command::{OpenSlot, SlotState, Start};
+use leasehold::{Client, ErrorKind, JobStatus, Lock, Schedule, Slot, Success};
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 

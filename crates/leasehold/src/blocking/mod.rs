@@ -111,7 +111,6 @@ pub use guard::{Guard, Held, States};
 pub use listing::{FoundKey, Listing, Scan};
 pub use multi::{AllGuard, AllHeld, AllLocks};
 pub use numbered::{NumberedPermits, Permit};
-pub use once::{OpenSlot, SlotState};
 pub use primitives::{Barrier, Latch, Lock, RwLock, Semaphore};
 #[cfg(feature = "schedule")]
 #[cfg_attr(docsrs, doc(cfg(feature = "schedule")))]

@@ -9,7 +9,7 @@ use super::primitives::Lock;
 use crate::Ran;
 use crate::engine::WorkKind;
 use crate::jobs::once::{Entry, end_of_work, into_once};
-use crate::{Error, FailedAttempt, JobStatus, Once, Slot, SlotAttempt, Start, Success};
+use crate::{Error, FailedAttempt, JobStatus, Once, Slot, Success};
 
 impl Lock {
     /// Runs `work` under the lock, unless it has already succeeded in this slot on any machine.
@@ -38,14 +38,10 @@ impl Lock {
     }
 
     forward! { Lock:
-        /// Reads whether a slot is open.
-        wait fn check_slot(slot: &Slot) -> SlotState;
         /// Reads the most recently recorded success of any slot.
         wait fn last_success() -> Option<Success>;
         /// Reads the state of the job that runs in this lock's slots.
         wait fn job_status() -> Option<JobStatus>;
-        /// Reads the clock of the server that has this lock.
-        wait fn server_time() -> std::time::SystemTime;
         /// Records the schedule or period of `slot` without running the job.
         wait fn register_job(slot: &Slot) -> JobStatus;
         /// Gives a failed or stopped slot one more attempt.
@@ -56,57 +52,5 @@ impl Lock {
         wait fn resume_job() -> bool;
         /// Deletes the record of a retired job.
         wait fn forget_job() -> bool;
-    }
-}
-
-/// The result of [`Lock::check_slot`]. See [`SlotState`](crate::SlotState).
-#[derive(Debug, Clone)]
-#[must_use = "the work must not run if the slot is closed"]
-pub enum SlotState {
-    /// No success is recorded.
-    Open(OpenSlot),
-    /// This success has closed the slot.
-    Closed(Success),
-}
-
-impl From<crate::SlotState> for SlotState {
-    fn from(state: crate::SlotState) -> Self {
-        match state {
-            crate::SlotState::Open(open) => Self::Open(OpenSlot(open)),
-            crate::SlotState::Closed(success) => Self::Closed(success),
-        }
-    }
-}
-
-/// A slot that was open when [`Lock::check_slot`] read it. See [`OpenSlot`](crate::OpenSlot).
-#[derive(Debug, Clone)]
-pub struct OpenSlot(crate::OpenSlot);
-
-impl OpenSlot {
-    forward! { OpenSlot:
-        /// Returns what was left of the delay after a failure when the slot was checked.
-        get fn retry_in() -> Duration;
-        /// Returns the latest failure in this slot when it was checked.
-        get fn last_failure() -> Option<&FailedAttempt>;
-        /// Records that `attempt` has failed.
-        wait fn record_failure(attempt: &SlotAttempt, error: &str, exit_code: Option<i32>) -> ();
-    }
-
-    /// Checks the slot again under the lock, and counts an attempt if its rules allow one.
-    ///
-    /// # Errors
-    ///
-    /// See [`OpenSlot::start`](crate::OpenSlot::start).
-    pub fn start(&self, held: &Held) -> Result<Start, Error> {
-        block_on(self.0.start(held.as_async()))
-    }
-
-    /// Closes the slot, and returns its record.
-    ///
-    /// # Errors
-    ///
-    /// See [`OpenSlot::record_success`](crate::OpenSlot::record_success).
-    pub fn record_success(&self, held: &Held) -> Result<Success, Error> {
-        block_on(self.0.record_success(held.as_async()))
     }
 }

@@ -130,7 +130,7 @@ impl<C> ClientBuilder<C> {
     /// Sets the lease of this client's locks. 200 ms to 24 h.
     ///
     /// The default is 30 s. On a server with replicas, it grows to 60 s once a hold has lasted 10 s or has
-    /// [started an attempt](crate::OpenSlot::start), so that the hold survives a failover.
+    /// started an [attempt](crate::Lock::once), so that the hold survives a failover.
     /// A lease that you set never grows. "Leases and failovers" in the manual has the other exceptions.
     pub fn lease(mut self, lease: Duration) -> Self {
         self.options.defaults.lease = lease;
@@ -298,7 +298,7 @@ impl<C> ClientBuilder<C> {
         self
     }
 
-    /// Makes the warning about a slow failover advise the lease of the `leasehold` command. Not part of the public API.
+    /// Makes the warning about a slow failover advise the lease of the `leasehold` command.
     #[doc(hidden)]
     pub fn __for_command(mut self) -> Self {
         self.options.node.held_by = HeldBy::Command;

@@ -97,18 +97,21 @@ impl ConnectionInfo {
     }
 
     /// Returns the topology that the URL specifies.
+    #[doc(hidden)]
     #[must_use]
     pub fn topology(&self) -> Topology {
         self.0.route.topology()
     }
 
     /// Returns the number of replicas that must acknowledge a hold, if the URL specifies it. Zero turns that off.
+    #[doc(hidden)]
     #[must_use]
     pub fn replicas(&self) -> Option<u32> {
         self.0.route.replicas
     }
 
     /// Returns the user name and the password for the Sentinels, each if the URL specifies it.
+    #[doc(hidden)]
     #[must_use]
     pub fn sentinel_credentials(&self) -> (Option<&str>, Option<&str>) {
         (self.0.route.sentinel_user.as_deref(), self.0.route.sentinel_password.as_deref())
@@ -168,12 +171,13 @@ impl ConnectionInfo {
     ///
     /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the URL uses TLS, no authorities were given, and the
     /// system has none.
+    #[doc(hidden)]
     pub fn to_fred_node_config(&self) -> Result<fred::types::config::Config, Error> {
         self.0.config().map_err(invalid)
     }
 
     /// Returns the hosts or the socket, the Sentinel service and the database. Unlike a fred configuration, they need no
-    /// certificates. This is for the `leasehold` command, and is not a part of the stable API.
+    /// certificates.
     #[doc(hidden)]
     #[must_use]
     pub fn __location(&self) -> (BTreeSet<String>, Option<&str>, u8) {

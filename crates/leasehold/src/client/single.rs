@@ -502,6 +502,7 @@ impl Client {
     /// # Cancel safety
     ///
     /// This method is cancel safe.
+    #[doc(hidden)]
     pub async fn primaries(&self) -> Result<Vec<ConnectionInfo>, Error> {
         let context = &self.handles.driver.context;
         context.ensure_not_forked()?;

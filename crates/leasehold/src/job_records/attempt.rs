@@ -78,8 +78,8 @@ impl SlotAttempt {
         self.slot.scheduled_at()
     }
 
-    /// Returns the number of this attempt in its slot, starting at 1. It is 0 for work that
-    /// [could not start](crate::OpenSlot::unstarted_attempt). A run that a scheduler has handed over keeps its number.
+    /// Returns the number of this attempt in its slot, starting at 1. It is 0 if the `leasehold` command
+    /// could not start its program. A run that a scheduler has handed over keeps its number.
     #[must_use]
     pub fn number(&self) -> u32 {
         self.number

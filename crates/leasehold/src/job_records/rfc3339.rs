@@ -10,16 +10,25 @@ const EPOCH: DateTime = datetime(1970, 1, 1, 0, 0, 0, 0);
 /// The time from the epoch to 9999-12-31T23:59:59Z.
 const LATEST: Duration = Duration::from_secs(253_402_300_799);
 
-/// Formats a time in UTC, limited to the years 1970 to 9999. It has milliseconds unless it is a whole second.
+/// Formats a time with milliseconds, unless it is a whole second.
 pub(crate) fn timestamp(time: SystemTime) -> String {
-    let elapsed = time.duration_since(UNIX_EPOCH).unwrap_or_default().min(LATEST);
-    let time = EPOCH.checked_add(elapsed).unwrap_or(DateTime::MAX);
-    let digits = if elapsed.subsec_micros() == 0 { 0 } else { 3 };
+    format(time, if since_epoch(time).subsec_micros() == 0 { 0 } else { 3 })
+}
+
+/// Formats a time in UTC with `digits` decimal places, limited to the years 1970 to 9999.
+#[must_use]
+pub fn format(time: SystemTime, digits: usize) -> String {
+    let time = EPOCH.checked_add(since_epoch(time)).unwrap_or(DateTime::MAX);
     format!("{time:.digits$}Z")
 }
 
+fn since_epoch(time: SystemTime) -> Duration {
+    time.duration_since(UNIX_EPOCH).unwrap_or_default().min(LATEST)
+}
+
 /// Parses `2031-05-17T02:00:00Z`, also with a fraction or with `+00:00`. Returns `None` before 1970.
-pub(super) fn parse(text: &str) -> Option<SystemTime> {
+#[must_use]
+pub fn parse(text: &str) -> Option<SystemTime> {
     // jiff accepts more of ISO 8601, which would turn plain names of slots into times.
     const SHAPE: &str = "0000-00-00T00:00:00";
     let text = text.strip_suffix('Z').or_else(|| text.strip_suffix("+00:00"))?;

@@ -218,6 +218,7 @@ impl Slot {
 
     /// Stores a number with the slot's success, which [`Success::tag`](crate::Success::tag) returns. A caller that finds
     /// the slot closed can then tell which work has closed it. The tag does not select another slot.
+    #[doc(hidden)]
     #[must_use]
     pub fn tag(self, tag: u64) -> Self {
         Self { tag: Some(tag), ..self }

@@ -81,7 +81,7 @@ impl JobStatus {
     /// After an occurrence or a period has failed, only the result of that slot or of a later one counts. A run for an
     /// earlier slot, for a future one, or for a name that is not a time neither clears nor replaces the failure.
     ///
-    /// Work that [could not start](crate::OpenSlot::unstarted_attempt) on one host does not count while another attempt
+    /// A program that could not start on one host does not count while another attempt
     /// is running in that slot. A run of the `leasehold` command counts as failed if its leftover processes have timed
     /// out, although its slot is closed.
     ///

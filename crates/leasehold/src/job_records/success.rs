@@ -116,6 +116,7 @@ impl Success {
     }
 
     /// Returns the [tag](crate::Slot::tag) with which the work ran, if it had one.
+    #[doc(hidden)]
     #[must_use]
     pub fn tag(&self) -> Option<u64> {
         self.tag

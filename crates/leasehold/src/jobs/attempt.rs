@@ -40,10 +40,6 @@ impl OpenSlot {
     /// Other attempts under the same hold do not count as [nested](crate::Lock::once) in this one, because the
     /// client cannot tell when its work ends. Start an attempt with `once` if its work calls `once` for the same lock.
     ///
-    /// On a server with replicas, the [default lease](crate::ClientBuilder::lease) now grows, so that a failover does not end the
-    /// attempt. It grows only after the usual 10 s if the job is due again within two minutes, or if the slot is named and has no
-    /// limit of attempts.
-    ///
     /// Only a primary answers, and the replicas that the client requires have the attempt when this returns. Temporary
     /// failures are retried for as long as the hold lasts.
     ///
@@ -194,7 +190,6 @@ impl OpenSlot {
 
     /// Returns `attempt` as one that a shutdown has cut short. If that is passed to [`record_failure`](Self::record_failure), a
     /// scheduler repeats the run without its default [delay](crate::Slot::retry_after).
-    #[doc(hidden)]
     #[must_use]
     pub fn interrupted_attempt(&self, attempt: &SlotAttempt) -> SlotAttempt {
         let retry = match attempt.retry {

@@ -54,6 +54,7 @@ impl Lock {
     }
 
     /// Reads the clock of the server that has this lock, which selects the job's periods and occurrences. Sends one command.
+    #[doc(hidden)]
     #[doc = behaves_like!("Lock::job_status")]
     pub async fn server_time(&self) -> Result<std::time::SystemTime, Error> {
         Ok(self.slot_request(SlotOp::Read(None)).await?.read_at.into())

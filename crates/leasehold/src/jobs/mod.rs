@@ -10,15 +10,15 @@
 //! | [`Once`] | [`Lock::once`](crate::Lock::once) | Whether the work succeeded, failed or was already done | `into_result()?` |
 //! | [`Ran`] | [`Once::Ran`] | The work's output, and whether its success was recorded | Left to `Once::into_result` |
 //! | [`Success`] | [`Once::AlreadyDone`], [`Lock::last_success`](crate::Lock::last_success) | Who closed a slot, and when | Log it |
-//! | [`Start`] | [`OpenSlot::start`] | Whether the work may start, if you manage the guard yourself | `match` |
 
+pub(crate) mod attempt;
 pub(crate) mod once;
+pub(crate) mod open_slot;
 #[cfg(feature = "schedule")]
 pub(crate) mod scheduled_run;
 pub(crate) mod slot_run;
 
 mod alert;
-mod attempt;
 #[cfg(feature = "schedule")]
 mod backlog;
 #[cfg(feature = "schedule")]
@@ -28,7 +28,6 @@ mod due;
 #[cfg(feature = "schedule")]
 mod host_zone;
 mod job;
-mod open_slot;
 #[cfg(feature = "schedule")]
 mod plan;
 mod read;
@@ -45,9 +44,6 @@ mod standby;
 pub use crate::job_records::{
     FailedAttempt, JobStatus, Missed, Once, Pause, Ran, Slot, SlotAttempt, Success,
 };
-pub use attempt::Start;
-pub use open_slot::{OpenSlot, SlotState};
-pub use slot_run::SlotRun;
 #[cfg(feature = "schedule")]
 #[cfg_attr(docsrs, doc(cfg(feature = "schedule")))]
 pub use {crate::calendar::Schedule, run_limit::RunLimit, scheduler::Scheduler};

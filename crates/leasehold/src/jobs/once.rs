@@ -67,6 +67,12 @@ impl Lock {
     /// [`max_wait`](Self::max_wait) ends when the call has the lock. The request that starts the attempt is then retried
     /// for as long as the hold lasts, because giving up could use an attempt without running `work`.
     ///
+    /// On a server with replicas, the [default lease](crate::ClientBuilder::lease) grows when the attempt starts. It grows only
+    /// after the usual 10 s if the job is due again within two minutes, or if the slot is named and has no limit of attempts.
+    ///
+    /// The call logs a warning with the target `leasehold::schedule` if the hosts [disagree on the
+    /// schedule](crate::JobStatus::conflicting_schedule), or if a run of an earlier period or occurrence still holds the lock.
+    ///
     /// # Nested attempts
     ///
     /// If `work` or a scheduler's run [re-enters](Held::scope) the lock with this method, that attempt writes only the
@@ -92,9 +98,15 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Exhausted`](crate::ErrorKind::Exhausted) if all attempts of the slot have failed, and
-    /// [`ErrorKind::TooSoon`] if the delay after a failure would outlast `max_wait`. See also
-    /// [`run`](Self::run), [`check_slot`](Self::check_slot) and [`OpenSlot::start`](super::OpenSlot::start). Like
+    /// - [`ErrorKind::Exhausted`] if all attempts of the slot have failed, or the latest was asked to stop.
+    /// - [`ErrorKind::TooSoon`] if the delay after a failure would outlast `max_wait`.
+    /// - [`ErrorKind::Paused`] if the job is paused, or a pause has skipped this occurrence.
+    /// - [`ErrorKind::TimedOut`] if the wait has outlasted the slot's [retention](Slot::retention).
+    /// - [`ErrorKind::Foreign`] if another value is at a key of the slot or of the job.
+    /// - [`ErrorKind::Invalid`] for a lock of a [`QuorumClient`](crate::QuorumClient), and for a schedule in the host's zone if
+    ///   the job runs in another one.
+    ///
+    /// See also [`run`](Self::run). Like
     /// [`acquire`](Self::acquire), it keeps retrying while the server is unreachable. Once `work` has completed, it does
     /// not fail: [`Ran::record`] reports a success that could not be recorded. [`ErrorKind::Lost`] from this call
     /// therefore means that `work` has not completed. In `Ran::record`, it means that `work` has completed.

@@ -26,30 +26,21 @@ use crate::job_records::{FailedAttempt, Missed, Pause, Slot, SlotAttempt, Succes
 use crate::primitives::Lock;
 use crate::types::{Error, ErrorKind};
 
-/// # Running a job step by step
-///
-/// Use this instead of [`once`](Self::once) if you manage the guard yourself.
 impl Lock {
     /// Reads whether a slot is open. Sends one command, or two for a period or a schedule. It sends a third if it moves on to
     /// the [next period](Slot::every).
     ///
     /// This is the first step of [`once`](Self::once), for callers that manage the guard themselves. See [`OpenSlot`].
     ///
-    /// It logs a warning with the target `leasehold::schedule` if the hosts [disagree on the
-    /// schedule](crate::JobStatus::conflicting_schedule), or if a run of an earlier period or occurrence still holds the lock.
-    ///
     /// # Errors
     ///
-    /// [`ErrorKind::Paused`] if the job is paused or a pause has skipped this occurrence,
-    /// [`ErrorKind::Exhausted`] if all attempts of the slot have failed or one was stopped, [`ErrorKind::Invalid`] for a lock of a
-    /// [`QuorumClient`](crate::QuorumClient) or if the job runs in another zone than the host's zone of a local schedule,
-    /// and [`ErrorKind::Foreign`] if another value is at a key of the slot or of
-    /// the job. It also fails if the server refuses, or cannot be reached in three attempts.
+    /// See [`once`](Self::once). It also fails if the server refuses, or cannot be reached in three attempts.
     ///
     /// # Cancel safety
     ///
     /// This method is cancel safe. It writes nothing, except to record a
     /// [conflict of schedules](crate::JobStatus::conflicting_schedule).
+    #[doc(hidden)]
     pub async fn check_slot(&self, slot: &Slot) -> Result<SlotState, Error> {
         self.check_and_pin(&mut slot.clone()).await
     }
@@ -142,9 +133,9 @@ pub enum SlotState {
 /// # let client = leasehold::memory::Store::new().client();
 /// # let lock = client.lock("report")?;
 /// # let slot = leasehold::Slot::named("today", std::time::Duration::from_secs(90 * 24 * 3600))?;
-/// let leasehold::SlotState::Open(open) = lock.check_slot(&slot).await? else { return Ok(()) };
+/// let leasehold::__command::SlotState::Open(open) = lock.check_slot(&slot).await? else { return Ok(()) };
 /// let guard = lock.acquire().await?;
-/// if let leasehold::Start::Attempt(attempt) = open.start(&guard).await? {
+/// if let leasehold::__command::Start::Attempt(attempt) = open.start(&guard).await? {
 ///     match guard.timeout(write_report()).await? {
 ///         Ok(()) => println!("{}", open.record_success(&guard).await?),
 ///         Err(error) => open.record_failure(&attempt, &error.to_string(), None).await?,

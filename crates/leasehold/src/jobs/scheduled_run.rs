@@ -58,8 +58,11 @@ impl Scheduler {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Closed`] if closing had begun before this call. For the other errors, see [`next`](Self::next). They are also
-    /// logged at the level `ERROR`.
+    /// [`ErrorKind::Closed`] if closing had begun before this call.
+    ///
+    /// It also fails at the start if the server denies access, or if the key of the job's record holds a foreign value, and logs
+    /// that at the level `ERROR`. If the lock's own key holds one, the loop finds it only when a run is due, and keeps retrying.
+    /// Once the loop has worked, it logs and retries every error.
     ///
     /// # Cancel safety
     ///

@@ -205,13 +205,14 @@ impl Scheduler {
     ///
     /// The loop waits for its place before it takes the lock, so another instance can do the run meanwhile, and the wait does
     /// not count towards [`Lock::max_hold`]. It does count towards [`max_lateness`](Self::max_lateness). A loop has no place
-    /// while it waits for another holder. With [`next`](Self::next), the place belongs to the [`SlotRun`] as a whole.
+    /// while it waits for another holder.
     pub fn run_limit(self, limit: &RunLimit) -> Self {
         Self { limit: limit.clone(), ..self }
     }
 
     /// Retries every error of the server from the start, including wrong credentials. By default, a loop does that only
     /// once it has reached the server. Use this for a scheduler that replaces one that has worked.
+    #[doc(hidden)]
     pub fn keep_retrying(self) -> Self {
         Self { retries_all: true, ..self }
     }
@@ -230,15 +231,13 @@ impl Scheduler {
     ///
     /// # Errors
     ///
-    /// Fails at the start if the server denies access, or if the key of the job's record holds a foreign value. If the lock's
-    /// own key holds one, the loop finds it only when a run is due, and keeps retrying.
-    ///
-    /// Once the loop has worked, it logs and retries every error, and fails only if the client closes.
+    /// See [`run`](Self::run). It also fails if the client closes.
     ///
     /// # Cancel safety
     ///
     /// If this is cancelled just as an attempt starts, the attempt counts as failed. `shutdown` does not have that
     /// effect.
+    #[doc(hidden)]
     pub async fn next(&mut self, shutdown: impl Future) -> Result<Option<SlotRun>, Error> {
         Ok(self.next_with(shutdown, |_| ()).await?.map(|(run, ())| run))
     }
@@ -295,6 +294,7 @@ impl Scheduler {
     /// # Cancel safety
     ///
     /// This method is cancel safe.
+    #[doc(hidden)]
     pub async fn flush(&mut self) -> Result<(), Error> {
         while let Some(slot) = &self.last_run {
             // This sends nothing if the server already has the result.

@@ -2,9 +2,8 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use leasehold::{
-    Client, ClientHolder, FailedAttempt, Outcome, Schedule, Slot, SlotAttempt, SlotState, StopOutcome,
-};
+use leasehold::__command::SlotState;
+use leasehold::{Client, ClientHolder, FailedAttempt, Outcome, Schedule, Slot, SlotAttempt, StopOutcome};
 use leasehold_testkit::Server;
 use serde_json::{Value, json};
 

@@ -3,7 +3,8 @@
 use std::future::pending;
 use std::time::{Duration, SystemTime};
 
-use leasehold::{Client, ErrorKind, JobStatus, Lock, Outcome, Schedule, Slot, SlotRun, StopOutcome};
+use leasehold::__command::SlotRun;
+use leasehold::{Client, ErrorKind, JobStatus, Lock, Outcome, Schedule, Slot, StopOutcome};
 use leasehold_testkit::{Server, eventually};
 use serde_json::{Value, json};
 

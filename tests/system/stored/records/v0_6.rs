@@ -1,6 +1,7 @@
 //! Granted retries, which are stored since 0.6.0 as the item `g<number>` of a failure.
 
-use leasehold::{Client, ErrorKind, FailedAttempt, Outcome, Slot, SlotState, StopOutcome};
+use leasehold::__command::SlotState;
+use leasehold::{Client, ErrorKind, FailedAttempt, Outcome, Slot, StopOutcome};
 use leasehold_testkit::Server;
 use serde_json::{Value, json};
 

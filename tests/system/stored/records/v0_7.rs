@@ -1,6 +1,7 @@
 //! Failures of work that could not start, which are stored since 0.7.0 with the attempt number 0.
 
-use leasehold::{Client, FailedAttempt, OpenSlot, Slot, SlotState};
+use leasehold::__command::{OpenSlot, SlotState};
+use leasehold::{Client, FailedAttempt, Slot};
 use leasehold_testkit::Server;
 use serde_json::{Value, json};
 

@@ -5,9 +5,8 @@ mod successes;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use leasehold::{
-    ErrorKind, Guard, Held, Lock, Once, OpenSlot, Outcome, Slot, SlotAttempt, SlotState, Start, Success,
-};
+use leasehold::__command::{OpenSlot, SlotState, Start};
+use leasehold::{ErrorKind, Guard, Held, Lock, Once, Outcome, Slot, SlotAttempt, Success};
 
 use crate::support::finish;
 

@@ -1,6 +1,6 @@
 //! The current client reads stored successes, and stores its own under the same keys.
 
-use leasehold::SlotState;
+use leasehold::__command::SlotState;
 use leasehold_testkit::{Admin, Server};
 use serde_json::{Value, json};
 

@@ -1,8 +1,9 @@
 //! Writes that the replica, which is machine 1, must acknowledge.
 
 use super::*;
+use crate::__command::{SlotState, Start};
 use crate::simulation::contenders::{NAME, Primitive};
-use crate::{Error, Slot, SlotState, Start};
+use crate::{Error, Slot};
 
 async fn connect(f: &Fixture, limit: Duration) -> (Client, Lock) {
     let client = f.connect(f.builder().lease(LONG).acknowledge(Ack::replicas(1).timeout(limit))).await;

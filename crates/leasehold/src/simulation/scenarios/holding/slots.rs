@@ -1,7 +1,8 @@
 //! Slots while time passes, requests are lost and the server is unreachable.
 
 use super::*;
-use crate::{Once, Ran, Slot, SlotState, Start};
+use crate::__command::{SlotState, Start};
+use crate::{Once, Ran, Slot};
 
 /// Runs `work` in a slot that must be open.
 async fn run<T>(lock: &Lock, slot: &Slot, work: impl Future<Output = T>) -> Ran<T> {

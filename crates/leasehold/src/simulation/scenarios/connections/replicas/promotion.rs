@@ -1,7 +1,6 @@
 //! Behind one address, a client pauses after a failover only if the new primary may lack holds.
 
 use super::*;
-use crate::simulation::world::Failover;
 
 /// The pause in which holders learn of their loss.
 const RESTART_PAUSE: Duration = ms(3_000);
