@@ -7,7 +7,7 @@
 type Replacement = (&'static str, &'static str);
 
 pub(crate) struct Adaptation {
-    /// The variant of the tests' enum `Program`.
+    /// The variant of the tests' enum `Program`, or the name of a recipe's file.
     pub(crate) name: &'static str,
     pub(crate) source: &'static str,
     pub(crate) replacements: &'static [Replacement],
@@ -133,5 +133,22 @@ pub(crate) const ADAPTATIONS: &[Adaptation] = &[
                    if crate::setting("PAGES") == "0" { crate::work("outbox").await?; } $"#,
             ),
         ],
+    },
+];
+
+/// The examples whose functions the tests call in their own process.
+pub(crate) const RECIPES: &[Adaptation] = &[
+    Adaptation {
+        name: "child_processes",
+        source: "docs/reference/child-processes.md",
+        replacements: &[
+            ("lock: &Lock", "$, script: &str"),
+            (r#""pg_dump shop | gzip > shop.sql.gz""#, "script"),
+        ],
+    },
+    Adaptation {
+        name: "changing_schedules",
+        source: "docs/reference/changing-schedules.md",
+        replacements: &[(r#"println!("exporting"#, "work(&attempt).await?; $")],
     },
 ];

@@ -13,6 +13,8 @@ use std::{env, fs};
 
 use quote::{format_ident, quote};
 
+use crate::adaptations::RECIPES;
+
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 fn main() -> Result<()> {
@@ -42,6 +44,9 @@ fn main() -> Result<()> {
     }
     programs.write(&out)?;
     fs::write(out.join("containers.rs"), extract::container_tests(&root)?)?;
+    for recipe in RECIPES {
+        fs::write(out.join(format!("{}.rs", recipe.name)), programs::recipe(&root, recipe)?)?;
+    }
     let index = quote! {
         #(#modules)*
         pub const SPAWNED: &[(&str, &str)] = &[#(#spawned),*];

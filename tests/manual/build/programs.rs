@@ -7,7 +7,7 @@ use quote::{format_ident, quote};
 
 use crate::Result;
 use crate::adaptations::{ADAPTATIONS, Adaptation};
-use crate::extract::Example;
+use crate::extract::{self, Example};
 
 #[derive(Default)]
 pub(crate) struct Programs {
@@ -60,8 +60,16 @@ impl Programs {
     }
 }
 
+/// Returns the first example of a page, for a test that calls its functions.
+pub(crate) fn recipe(root: &Path, recipe: &Adaptation) -> Result<String> {
+    let source = recipe.source;
+    let examples = extract::examples(root, source)?;
+    let example = examples.first().ok_or(format!("{source} has no example"))?;
+    Ok(replace(&example.code, recipe).map_err(|missing| format!("{source} lacks the text `{missing}`"))?)
+}
+
 /// Applies the replacements, or returns the first text that is missing.
-fn adapt(code: &str, adaptation: &Adaptation) -> std::result::Result<String, &'static str> {
+fn replace(code: &str, adaptation: &Adaptation) -> std::result::Result<String, &'static str> {
     let mut code = code.to_owned();
     for &(text, replacement) in adaptation.replacements {
         if !code.contains(text) {
@@ -69,6 +77,12 @@ fn adapt(code: &str, adaptation: &Adaptation) -> std::result::Result<String, &'s
         }
         code = code.replace(text, &replacement.replace('$', text));
     }
+    Ok(code)
+}
+
+/// Like [`replace`], but also adds a missing `main`.
+fn adapt(code: &str, adaptation: &Adaptation) -> std::result::Result<String, &'static str> {
+    let mut code = replace(code, adaptation)?;
     if !code.contains("fn main()") {
         // Such a file asks its reader for a subscriber. A whole program gets none, because it must install its own.
         code += "#[tokio::main] async fn main() { tracing_subscriber::fmt().init(); start().await.unwrap() }";

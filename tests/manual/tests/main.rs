@@ -4,6 +4,8 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests fail by panicking")]
 
+mod changing_schedules;
+mod child_processes;
 mod databases;
 mod fenced_services;
 mod instance;
