@@ -104,6 +104,33 @@ fn every_program_that_shuts_down_handles_term() {
     assert!(count >= 3, "only {count} programs were found");
 }
 
+/// Returns how many of 20 requests are served, while a batch job keeps `batch_calls` calls under way on the same permits.
+async fn requests_served_behind_a_batch(size: u32, batch_calls: u32) -> usize {
+    let store = Store::new();
+    let [batch, web] = [(); 2].map(|()| store.client().semaphore("account", size).unwrap());
+    let import = async || {
+        loop {
+            batch.run(|_| sleep(SECOND / 2)).await.unwrap().into_output().unwrap();
+        }
+    };
+    let request = async |number| {
+        sleep(SECOND * number).await;
+        web.max_wait(SECOND * 2).run(|_| sleep(SECOND / 10)).await.is_ok()
+    };
+    tokio::select! {
+        _ = join_all((0..batch_calls).map(|_| import())) => unreachable!("the imports do not end"),
+        served = join_all((1..=20).map(request)) => served.into_iter().filter(|is_served| *is_served).count(),
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_with_as_many_calls_as_can_hold_starves_no_request() {
+    for size in [1, 5] {
+        assert_eq!(requests_served_behind_a_batch(size, 50).await, 0);
+        assert_eq!(requests_served_behind_a_batch(size, size).await, 20);
+    }
+}
+
 /// rustdoc does not list the names that a glob re-exports.
 #[test]
 fn the_crate_root_names_each_type_that_the_manual_imports_from_it() {

@@ -96,7 +96,8 @@ impl Lock {
     ///
     /// A client's concurrent calls for one exclusive lock share their requests, also with a `max_wait` of zero. A call that begins
     /// during a request waits for the next one, so a hold that had already ended cannot refuse it. That wait normally takes a round
-    /// trip, or 100 ms if that is less. It counts towards the time of the three attempts.
+    /// trip, or two if the next request acquires the lock. A call that is not polled delays the others by 100 ms, and each further one
+    /// in a row by twice as much. The wait counts towards the time of the three attempts.
     #[doc(alias("try_lock", "tryLock"))]
     #[must_use = "this returns a new handle and leaves the original unchanged"]
     pub fn no_wait(&self) -> Self {

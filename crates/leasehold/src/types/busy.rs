@@ -214,13 +214,15 @@ impl ClientHolder {
         self.token
     }
 
-    /// Returns how long the lock has been held, by the server's clock.
+    /// Returns how long the lock has been held, by the server's clock. It can be `None`, for example if a concurrent
+    /// [try](crate::Lock::no_wait) of the same client has just acquired the lock.
     #[must_use]
     pub fn held_for(&self) -> Option<Duration> {
         self.since.map(|since| Duration::from_micros(self.observed_at.0.saturating_sub(since.0)))
     }
 
-    /// Returns when the lock was acquired, by the server's wall clock. Use it for display only.
+    /// Returns when the lock was acquired, by the server's wall clock. Use it for display only. It is `None` whenever
+    /// [`held_for`](Self::held_for) is.
     #[must_use]
     pub fn since(&self) -> Option<SystemTime> {
         self.since.and_then(|since| UNIX_EPOCH.checked_add(Duration::from_micros(since.0)))

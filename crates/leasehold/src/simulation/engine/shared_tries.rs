@@ -82,7 +82,7 @@ fn a_dropped_guard_refuses_no_later_try() {
 }
 
 #[test]
-fn a_try_that_is_dropped_or_not_polled_delays_the_others_by_at_most_100_ms() {
+fn one_try_that_is_dropped_or_not_polled_delays_the_others_by_at_most_100_ms() {
     Rig::run(async |rig| {
         let _holder = rig.holder(LEASE).await;
         for lock in both_forms(&rig.lock) {
