@@ -95,6 +95,14 @@ impl ReleaseJob {
         matches!(self.kind, ReleaseKind::Withdrawal | ReleaseKind::Departure { has_won: false, .. })
     }
 
+    /// Returns `true` if the owner is expected to have left no more than a queue entry. An owner that was never queued, and
+    /// whose request has an unknown outcome, may have acquired a free lock.
+    pub(crate) fn is_for_queue_entry(&self) -> bool {
+        let may_have_acquired =
+            self.tombstone && matches!(self.kind, ReleaseKind::Departure { waiter: None, .. });
+        self.waits_for_room() && !may_have_acquired
+    }
+
     pub(crate) fn request(&self) -> Release<'_> {
         let (target, min_hold) = match self.kind {
             ReleaseKind::Withdrawal => (Target::Waiter(self.owner), Duration::ZERO),

@@ -34,7 +34,7 @@ pub(super) async fn attempt<'a>(active: ActiveJob<'a>, stop: &CancellationToken)
     {
         return Next::Done;
     }
-    let mut abandoned = pin!(until_abandoned(context, job.keys.clone(), job.waits_for_room()));
+    let mut abandoned = pin!(until_abandoned(context, job.keys.clone(), job.is_for_queue_entry()));
     let result = tokio::select! {
         biased;
         error = &mut abandoned => {

@@ -257,6 +257,30 @@ fn a_stalled_server_gets_the_releases() {
     }
 }
 
+/// The server runs the request when it continues, and so gives the lock to a call that has ended.
+#[test]
+fn a_stalled_server_gets_the_release_for_a_request_that_has_timed_out() {
+    for stall in [SECOND * 3, SECOND * 12] {
+        Scene::run(Layout::Standalone, async |scene| {
+            let peer = connect(&scene, "service").await;
+            let lock = peer.client().lock("a").unwrap().max_wait(SECOND);
+            lock.acquire().await.unwrap().release().await.unwrap().into_result().unwrap();
+            Outage::Frozen.begin(&scene, [0]).await;
+            let thaw = async {
+                sleep(stall).await;
+                scene.world.network().machines[0].is_frozen = false;
+            };
+            let close = async {
+                assert_eq!(lock.acquire().await.unwrap_err().kind(), ErrorKind::TimedOut);
+                peer.any.close_within(LIMIT).await;
+            };
+            tokio::join!(biased; thaw, close);
+            sleep(SECOND).await;
+            scene.assert_clean(&["a"]);
+        });
+    }
+}
+
 #[test]
 fn a_slow_handshake_is_a_sign_of_life() {
     Scene::run(Layout::Standalone, async |mut scene| {
