@@ -100,7 +100,7 @@ where
     };
     raw_sql(statements("One write per hold", &[]).remove(0)).execute(pool).await.unwrap();
     let unset = [(":id", "42".into()), (":fence", "0".into()), (":quantity", "1".into())];
-    raw_sql(statements("One write per hold", &unset).remove(1)).execute(pool).await.unwrap_err();
+    assert!(raw_sql(statements("One write per hold", &unset).remove(1)).execute(pool).await.is_err());
     assert!(run("One write per hold", 1, 7, 9).await);
     assert!(!run("One write per hold", 1, 7, 8).await, "a second write of the same hold");
     assert!(!run("One write per hold", 1, 6, 8).await);
