@@ -39,7 +39,9 @@ fn public_types_are_send_and_sync() {
     check_all!(leasehold_fencing:
         FenceError, FencedCommand, FencedObject, Gate, Issuer, IssueError, Mark, Memory<()>, MemoryClaim<()>,
         MySqlFence, MySqlRowFence, ObjectFence, PgFence, PgRowFence, RedisClaim, RedisFence, SqliteFence,
-        SqliteRowFence);
+        SqliteRowFence, Verdict, FencedTx<sqlx::Postgres>, FencedTx<sqlx::MySql>, FencedTx<sqlx::Sqlite>,
+        SqlClaim<sqlx::Postgres>, RowClaim<sqlx::Postgres, i64>, RepairError<(), ()>);
+    check::<leasehold_fencing::Passage<'static>>();
 }
 
 #[tokio::test(start_paused = true)]

@@ -142,8 +142,8 @@ pub(crate) const RECIPES: &[Adaptation] = &[
         name: "child_processes",
         source: "docs/reference/child-processes.md",
         replacements: &[
-            ("lock: &Lock", "$, script: &str"),
-            (r#""pg_dump shop | gzip > shop.sql.gz""#, "script"),
+            ("lock: &Lock", "$, test_script: &str"),
+            ("let script =", "let script = test_script; let _ ="),
         ],
     },
     Adaptation {

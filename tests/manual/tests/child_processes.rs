@@ -1,7 +1,5 @@
 //! Tests the recipe of "Running a child process under a lock".
 
-use std::time::Duration;
-
 use leasehold::memory::Store;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream};
@@ -24,7 +22,7 @@ async fn wait_until_killed(mut process: TcpStream) {
 #[tokio::test]
 async fn a_lost_lock_ends_every_process_of_a_pipeline() {
     let store = Store::new();
-    let lock = store.client().lock("backup").unwrap().max_hold(Duration::from_secs(600)).unwrap();
+    let lock = store.client().lock("backup").unwrap();
     let (listener, command) = observed_command().await;
     let pipeline = format!("timeout --foreground 600 {command} | {command}");
     let lose_lock = async {

@@ -37,7 +37,6 @@ fn a_forked_child_is_told_to_create_a_new_client() {
                 client.all(["a", "b"]).unwrap().acquire().unwrap_err(),
                 client.latch("latch").unwrap().wait().unwrap_err(),
                 client.election("election").unwrap().campaign("value").unwrap_err(),
-                client.primaries().unwrap_err(),
                 client.health().error().unwrap().clone(),
                 guard.confirm().unwrap_err(),
             ] {

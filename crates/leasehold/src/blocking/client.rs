@@ -10,7 +10,7 @@ use super::multi::AllLocks;
 use super::numbered::NumberedPermits;
 use super::primitives::{Barrier, Latch, Lock, RwLock, Semaphore};
 use crate::client::connect::start_background;
-use crate::{ClientBuilder, ConnectionInfo, Error, HandOff, Health, Inspection, JobStatus, Topology};
+use crate::{ClientBuilder, Error, HandOff, Health, Inspection, JobStatus, Topology};
 
 /// A blocking client of a server, cluster or Sentinel group. Cheap to clone. See [`Client`](crate::Client).
 #[derive(Debug, Clone)]
@@ -95,8 +95,6 @@ impl Client {
         get fn address() -> &str;
         /// Returns the topology that was set or detected.
         get fn topology() -> Topology;
-        /// Returns the current primaries.
-        wait fn primaries() -> Vec<ConnectionInfo>;
     }
 
     /// Stops the work of all threads, releases their locks and disconnects, taking at most `within`. It waits for that work,

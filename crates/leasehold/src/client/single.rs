@@ -163,6 +163,9 @@ impl Client {
     /// - A scheduled or spawned run has yet to be asked to stop.
     /// - The result of a job is not recorded. That request is retried until 4/5 of `within`.
     ///
+    /// The client does not wait for a silent server in order to remove a waiter from its queue. If that waiter's unanswered request
+    /// later finds the lock free, the lock stays taken for a lease.
+    ///
     /// Only the task that polls a future can drop its work. If you keep such a future and no longer poll it, as after
     /// `select!` on `&mut future`, drop it before this call. Do not call this from work under a lock, because it would
     /// wait for that work. If calls overlap, the earlier of their times applies.

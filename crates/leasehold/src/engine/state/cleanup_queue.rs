@@ -17,6 +17,8 @@ pub(crate) struct ReleaseJob {
     pub(crate) owner: OwnerId,
     /// The release leaves a tombstone, because a request of this owner may still arrive.
     pub(crate) tombstone: bool,
+    /// The owner was not queued, and its request for a hold has an unknown outcome.
+    pub(crate) may_have_acquired: bool,
     pub(crate) kind: ReleaseKind,
     /// Set if the hold's work was dropped, and a write of it may still be in flight.
     pub(crate) not_before: Option<Moment>,
@@ -63,7 +65,15 @@ pub(crate) enum HoldEnding {
 
 impl ReleaseJob {
     pub(crate) fn new(keys: &Keys, owner: OwnerId, kind: ReleaseKind) -> Self {
-        Self { keys: keys.clone(), owner, tombstone: false, kind, not_before: None, pending: None }
+        Self {
+            keys: keys.clone(),
+            owner,
+            tombstone: false,
+            may_have_acquired: false,
+            kind,
+            not_before: None,
+            pending: None,
+        }
     }
 
     /// Releases a grant or a lease under which no work was done.
@@ -95,12 +105,9 @@ impl ReleaseJob {
         matches!(self.kind, ReleaseKind::Withdrawal | ReleaseKind::Departure { has_won: false, .. })
     }
 
-    /// Returns `true` if the owner is expected to have left no more than a queue entry. An owner that was never queued, and
-    /// whose request has an unknown outcome, may have acquired a free lock.
+    /// Returns `true` if the owner is expected to have left no more than a queue entry.
     pub(crate) fn is_for_queue_entry(&self) -> bool {
-        let may_have_acquired =
-            self.tombstone && matches!(self.kind, ReleaseKind::Departure { waiter: None, .. });
-        self.waits_for_room() && !may_have_acquired
+        self.waits_for_room() && !self.may_have_acquired
     }
 
     pub(crate) fn request(&self) -> Release<'_> {

@@ -159,7 +159,7 @@ impl RedisNode {
 
     /// Replaces the node's connections, with a growing delay if they keep reaching the same server.
     pub(crate) fn note_demotion(&self) {
-        self.state.note_demotion();
+        self.state.links.note_demotion();
         self.fences.iter().filter_map(OnceLock::get).for_each(|fence| fence.note_demotion());
     }
 

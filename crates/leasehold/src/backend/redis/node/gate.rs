@@ -2,7 +2,7 @@
 //!
 //! A restart can lose held locks, and their holders learn of that only once they have reconnected. Without a pause, the
 //! client that reconnects first would acquire those locks while their holders are still working. The same applies
-//! to a failover to a replica that no client has waited for, because it was still loading.
+//! to a failover from a primary that had no counted replica, because the new one may still have been loading.
 //!
 //! A server's uptime includes the time for which it was loading its data, in which no holder could learn anything. A client
 //! that has seen the server load therefore pauses from its first normal reply, whatever the uptime.

@@ -477,7 +477,9 @@ impl PendingAcquire {
             let may_waste_grant = self.ticket.is_some() && self.crowd.is_none() && !is_unacknowledged;
             let waiter = may_waste_grant.then(|| self.spec.clone());
             let kind = ReleaseKind::Departure { has_won: self.win().is_some(), waiter, cause };
-            ReleaseJob { tombstone: self.needs_tombstone(), ..ReleaseJob::new(&self.spec.keys, owner, kind) }
+            let tombstone = self.needs_tombstone();
+            let may_have_acquired = tombstone && self.spec.share.is_hold() && !self.is_queued();
+            ReleaseJob { tombstone, may_have_acquired, ..ReleaseJob::new(&self.spec.keys, owner, kind) }
         })
     }
 }

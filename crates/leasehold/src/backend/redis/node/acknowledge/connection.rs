@@ -83,7 +83,7 @@ impl AckConnection {
     /// Moves the links to the new primary that this connection has reached. Only their process has a count and a pause.
     async fn once_links_follow(self, state: &NodeState) -> Result<Self> {
         if !self.is_current(state) {
-            state.note_demotion();
+            state.links.note_demotion();
         }
         let followed = state.links.wait_for(|| self.is_current(state).then_some(()));
         timeout(state.command_timeout(), followed).await.map_err(|_| {

@@ -72,7 +72,7 @@ impl Origin {
 
     /// Makes idle links follow a fence to a new primary, because only their process has a count.
     pub(crate) async fn move_links(self, state: &NodeState) {
-        state.note_demotion();
+        state.links.note_demotion();
         let followed = state.links.wait_for(|| self.is_current(state).then_some(()));
         let _ = timeout(state.command_timeout(), followed).await;
     }

@@ -83,9 +83,12 @@ impl Process {
         }
     }
 
-    /// A primary that has become a replica was replaced on purpose, as by `FAILOVER`, which loses no write.
     fn was_primary_without_replica(&self) -> bool {
-        self.replicas.latest_count() == Some(0) && !self.is_replica.load(Ordering::Relaxed)
+        // A proxy can report another run ID on each connection, so that is no evidence of a failover.
+        let may_be_proxy = self.channel_id.is_none();
+        // `FAILOVER` loses no write, and demotes the old primary before it promotes the new one.
+        let is_demoted = self.is_replica.load(Ordering::Relaxed);
+        self.replicas.latest_count() == Some(0) && !may_be_proxy && !is_demoted
     }
 
     pub(super) fn set_is_replica(&self, is_replica: bool) {
