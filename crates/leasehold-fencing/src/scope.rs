@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::error::FenceError;
 use crate::token::Token;
 
-pub(crate) const SEPARATORS: [char; 2] = [':', '/'];
+const SEPARATORS: [char; 2] = [':', '/'];
 
 /// A resource name and all names nested under it.
 ///

@@ -35,7 +35,7 @@ local function missing_hash_rules(key)
     {'HPERSIST', 'FIELDS', '1', MARK_FIELD},
     {'HPTTL', 'FIELDS', '1', MARK_FIELD},
   }) do
-    if not redis.acl_check_cmd(command[1], key, unpack(command, 2)) then
+    if not is_allowed(command[1], key, unpack(command, 2)) then
       rules = rules .. ' +' .. string.lower(command[1])
     end
   end
@@ -117,8 +117,10 @@ local function keep_mark(key, ttl, in_hash)
     -- Another client may have given the key an expiry, which this one would never renew. PERSIST counts as a write, after
     -- which a full server accepts any command of the script, so it runs only when needed.
     local remaining = call_if_allowed('PTTL', key)
-    if type(remaining) == 'number' and remaining >= 0 then
-      call_if_allowed('PERSIST', key)
+    local has_expiry = type(remaining) == 'number' and remaining >= 0
+    if has_expiry and call_if_allowed('PERSIST', key) ~= 1 and not in_hash then
+      -- The ACL need not allow PERSIST.
+      redis.pcall('SET', key, redis.call('GET', key))
     end
   end
 end

@@ -170,7 +170,7 @@ impl RedisFence {
     /// The ACL must allow `PEXPIRE`. Otherwise calls fail, and on Redis 6 they fail after their command has run.
     ///
     /// Give all clients of a mark the same setting. One without it, such as [`lua::CALL`](crate::lua::CALL), removes or
-    /// replaces the expiry of each mark that it uses, if its ACL allows `PTTL` and `PERSIST`.
+    /// replaces the expiry of each mark that it uses, if its ACL allows `PTTL`, and `PERSIST` or `SET`.
     ///
     /// # Examples
     ///

@@ -19,7 +19,6 @@ use super::dialect::Dialect;
 use super::fence::SqlFence;
 use super::finish_on_drop::FinishOnDrop;
 use super::old_marks::{OldMarks, unix_time};
-use crate::scope::SEPARATORS;
 use crate::token::Token;
 
 const DAY: Duration = Duration::from_hours(24);
@@ -36,8 +35,8 @@ const NAMES_PER_START: usize = 500;
 /// The most marks that a batch deletes.
 const MAX_DELETED: usize = 300;
 
-/// How many levels of a name, from the scope on, give a batch a start.
-const MAX_LEVELS: usize = 3;
+/// How many punctuation marks of a name, from the scope's separator on, give a batch a start.
+const MAX_GROUPS: usize = 6;
 
 /// How long a fence runs no batch after one has failed, as it does for a role without `DELETE`.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_hours(1);
@@ -107,8 +106,9 @@ fn is_selected(token: &Token) -> bool {
 /// If names are random, those after `name` are a fair sample. If they rise, the oldest come first in their group, which
 /// is the scope or a part of it, such as `orders:tenant:` or `orders:INV-`.
 fn starts(name: &str, prefix_length: usize) -> BTreeSet<String> {
-    let levels = name.match_indices(SEPARATORS).map(|(index, _)| &name[..=index]);
-    let groups = levels.filter(|group| group.len() >= prefix_length).take(MAX_LEVELS);
+    let is_punctuation = |character: char| character.is_ascii() && !character.is_ascii_alphanumeric();
+    let groups = name.match_indices(is_punctuation).map(|(index, _)| &name[..=index]);
+    let groups = groups.filter(|group| group.len() >= prefix_length).take(MAX_GROUPS);
     let without_number = name.trim_end_matches(|character: char| character.is_ascii_digit());
     groups.chain([without_number, name]).map(str::to_owned).collect()
 }

@@ -131,10 +131,11 @@ const MAX_NAME_BYTES: usize = 1024;
 ///
 /// - For one token in 127, `begin`, `begin_all`, `begin_within` and `claim` run one batch after the claim, on the same
 ///   connection. The token must be clock-based and less than a day old. [`check`](Self::check) runs none.
-/// - A batch deletes at most 300 marks. It examines the 500 names after the token's own, the first 500 of each group
-///   that the name is in, and no others. The groups of `orders:eu:INV-7` are `orders:`, `orders:eu:` and `orders:eu:INV-`.
-///   That finds the old marks of random names and of rising numbers. If 500 names that stay in use sort before the
-///   rising numbers of their group, call [`prune`](Self::prune) too.
+/// - A batch deletes at most 300 marks. It examines the 500 names after the token's own, and the first 500 of that name's groups.
+///   A group ends at each of the first six punctuation marks from the scope's separator on, and before a final number. The
+///   groups of `orders:eu-7/a1` are `orders:`, `orders:eu-`, `orders:eu-7/` and `orders:eu-7/a`.
+/// - That finds the old marks of random names, and of numbers that rise within a group. If 500 names that stay in use sort
+///   before those numbers, call [`prune`](Self::prune) too.
 /// - A batch gives up if another transaction has a lock that it needs. In MySQL and MariaDB, it can wait for 1 s to
 ///   create the scope's floor. In SQLite, it takes the write lock only to delete, and without WAL its commit waits for readers.
 /// - A batch locks only the marks that it deletes, and the floors, which claims read without a lock. If the process freezes

@@ -57,7 +57,7 @@ impl OldMarks {
         Ok(fetch(select, connection).await?.pop().map(|(resource, _)| resource))
     }
 
-    /// Returns at most `limit` old marks from the `count` names after each start, without locking them.
+    /// Returns at most `limit` old marks that are not kept, from the `count` names after each start. It locks none.
     pub(super) async fn find_after<DB: Dialect>(
         &self,
         connection: &mut DB::Connection,
@@ -72,8 +72,11 @@ impl OldMarks {
             self.push_range(&mut select, &start, None)?;
             select.push(&format!(" ORDER BY resource LIMIT {count}) AS examined WHERE {}", self.is_old()));
         }
-        select.push(&format!(" LIMIT {limit}"));
-        fetch(select, connection).await
+        select.push(&format!(" LIMIT {}", limit + self.kept.len()));
+        let mut found = fetch(select, connection).await?;
+        found.retain(|(resource, _)| !self.kept.contains(resource));
+        found.truncate(limit);
+        Ok(found)
     }
 
     /// Locks and returns at most `limit` old marks that follow `after`, up to the name `last` if there is one.

@@ -179,6 +179,15 @@ async fn marks_can_be_kept_for_the_longest_duration() {
     assert!(fence.claim(&token("stock", 7, 1), "mark").await.unwrap_err().is_refused());
 }
 
+#[tokio::test]
+async fn a_fence_that_keeps_its_marks_removes_an_expiry_without_the_permission_for_persist() {
+    let server = Server::builder().dedicated().acl("~* +@all -persist").start().await;
+    let (fence, ours) = (fence_at(&server.url(), "stock").await, token("stock", 7, 1));
+    fence.clone().keep_marks(Duration::from_secs(60)).claim(&ours, "mark").await.unwrap();
+    fence.keep_marks(Duration::MAX).claim(&ours, "mark").await.unwrap();
+    assert_eq!(server.admin().await.call(&["TTL", "mark"]).await.int(), -1);
+}
+
 /// The second fence removes the expiry that the first has set, which is a write too.
 #[tokio::test]
 async fn a_full_server_refuses_writes_and_answers_reads_while_the_mark_is_renewed() {

@@ -132,6 +132,16 @@ async fn only_the_first_transaction_of_a_hold_prunes() {
 }
 
 #[tokio::test]
+async fn kept_marks_do_not_fill_the_batch() {
+    let Some((pool, _database)) = databases::sqlite().await else { return };
+    pool.insert("orders:kept", 400, 401).await;
+    pool.insert("orders:old", 1, 401).await;
+    let fence = SqliteFence::new("orders").never_prune((0..400).map(|number| format!("orders:kept{number}")));
+    fence.claim(&pool, &pruning("orders:z")).await.unwrap();
+    assert_eq!([pool.count("orders:kept").await, pool.count("orders:old").await], [400, 0]);
+}
+
+#[tokio::test]
 async fn fence_with_an_empty_scope_does_not_prune_the_whole_table() {
     let Some((pool, _database)) = databases::sqlite().await else { return };
     for prefix in [":old", "orders:"] {
@@ -351,8 +361,8 @@ async fn table_stays_bounded_with_rising_numbers() {
 async fn table_stays_bounded_with_rising_numbers_of_unequal_tenants() {
     assert_table_stays_bounded(|number| match number % 10 {
         0..2 => format!("orders:a{}:{number}", number % 7),
-        2..6 => format!("orders:b:{number:08}:items"),
-        _ => format!("orders:c-{number:08}"),
+        2..6 => format!("orders:eu:b:INV-{number:08}:items"),
+        _ => format!("orders:z{number:08}"),
     })
     .await;
 }

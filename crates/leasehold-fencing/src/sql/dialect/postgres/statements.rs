@@ -178,10 +178,10 @@ impl Statements for Postgres {
             .await
     }
 
-    /// A timeout of 0 would mean no limit.
+    /// A timeout of 0 would mean no limit. The commit is not flushed, because a crash undoes a deletion together with its floor.
     fn begin_without_waiting() -> String {
         format!(
-            "{}; SET LOCAL lock_timeout = 1",
+            "{}; SET LOCAL lock_timeout = 1; SET LOCAL synchronous_commit = off",
             sql::begin(Isolation::ReadCommitted, Some(AUTO_PRUNE_TIMEOUT))
         )
     }

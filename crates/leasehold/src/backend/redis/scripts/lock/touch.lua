@@ -16,8 +16,7 @@ if kind == 'hash' then
     -- The key holds no mark, so this raises WRONGTYPE.
     return redis.call('GET', key)
   end
-  -- The key of such a mark has no expiry.
-  if redis.acl_check_cmd('PERSIST', key) then
+  if redis.call('PTTL', key) == -1 and redis.acl_check_cmd('PERSIST', key) then
     redis.call('PERSIST', key)
   end
   if field_remaining >= 0 then
