@@ -135,14 +135,14 @@ async fn a_batch_with_as_many_calls_as_can_hold_starves_no_request() {
 #[test]
 fn the_crate_root_names_each_type_that_the_manual_imports_from_it() {
     let words = |text: &str| -> Vec<String> {
-        let words = text.split(|character: char| !character.is_alphanumeric());
+        let words = text.split(|character: char| !character.is_alphanumeric() && character != ':');
         words.filter(|word| word.starts_with(char::is_uppercase)).map(str::to_owned).collect()
     };
     let statements = |text: &str, start: &str| -> Vec<String> {
         text.split(start).skip(1).flat_map(|rest| words(rest.split(';').next().unwrap())).collect()
     };
-    let listed =
-        statements(&fs::read_to_string(root().join("crates/leasehold/src/lib.rs")).unwrap(), "\npub use ");
+    let crate_root = fs::read_to_string(root().join("crates/leasehold/src/lib.rs")).unwrap();
+    let listed = statements(&crate_root.replace("::", " "), "\npub use ");
     let mut files = vec![root().join("README.md")];
     collect_files(&root().join("docs"), &mut files);
     let pages = files.iter().filter_map(|file| fs::read_to_string(file).ok());

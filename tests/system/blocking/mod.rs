@@ -242,15 +242,17 @@ fn functions(source: &str, markers: &[&str]) -> BTreeSet<String> {
 
 #[test]
 fn every_async_method_has_a_blocking_counterpart() {
+    const FOR_COMMAND: [&str; 7] =
+        ["check_slot", "flush", "primaries", "record_failure", "record_success", "server_time", "start"];
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/leasehold/src");
     let asynchronous = functions(&read_sources(&source, Some("blocking")), &["pub async fn "]);
     let blocking = functions(&read_sources(&source.join("blocking"), None), &["pub fn ", "wait fn ", "fn "]);
     assert!(asynchronous.len() > 30, "{asynchronous:?}");
-    // `timeout` cancels a future, and the blocking `run` already accepts every closure. `flush` is for callers of
-    // `Scheduler::next`, which has no blocking form. A blocking caller cannot be dropped, so it needs no `run_spawned`.
-    // A name with two leading underscores is hidden from the public API.
-    let missing: Vec<_> = asynchronous.difference(&blocking).filter(|name| !name.starts_with("__")).collect();
-    assert_eq!(missing, ["flush", "run_mut", "run_spawned", "timeout"]);
+    // `timeout` cancels a future, and the blocking `run` already accepts every closure. A blocking caller cannot be
+    // dropped, so it needs no `run_spawned`.
+    let missing: Vec<_> =
+        asynchronous.difference(&blocking).filter(|name| !FOR_COMMAND.contains(&name.as_str())).collect();
+    assert_eq!(missing, ["run_mut", "run_spawned", "timeout"]);
 }
 
 #[test]

@@ -73,7 +73,8 @@ impl Run {
         let list = format!("list:{key}");
         let entry = format!("{id} ");
         let arguments = [
-            "2", &mark, &list, "call", sequence, holder, resource, "claim", "0", "0", "APPEND", &list, &entry,
+            "2", &mark, &list, "call", sequence, holder, resource, "claim", "0", "unknown", "0", "APPEND",
+            &list, &entry,
         ];
         self.recorder.record(&hold.op, Event::Write { id: id.clone() });
         let status = java.evalsha(&self.script, &arguments).await;

@@ -38,24 +38,6 @@ const MAX_DELETED: usize = 300;
 /// How many punctuation marks of a name, from the scope's separator on, give a batch a start.
 const MAX_GROUPS: usize = 6;
 
-/// How long a fence runs no batch after one has failed, as it does for a role without `DELETE`.
-const PAUSE_AFTER_FAILURE: Duration = Duration::from_hours(1);
-
-/// When the last batch of a fence or its clones has failed.
-#[derive(Default)]
-pub(super) struct LastFailure(Mutex<Option<Instant>>);
-
-impl LastFailure {
-    fn is_recent(&self, now: Instant) -> bool {
-        let failed_at = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        failed_at.is_some_and(|time| now.duration_since(time) < PAUSE_AFTER_FAILURE)
-    }
-
-    fn record(&self, now: Instant) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(now);
-    }
-}
-
 impl<DB: Dialect> SqlFence<DB> {
     /// Returns the prefix of the names that a claim of `token` prunes, if it runs a batch.
     pub(super) fn prefix_to_prune<'a>(&self, token: &'a Token) -> Option<&'a str> {
@@ -173,15 +155,5 @@ mod tests {
                 (0..1000).map(|number| Token::new(format!("a:{number}"), sequence, [1; 16]).unwrap());
             assert!((1..=20).contains(&tokens.filter(is_selected).count()));
         }
-    }
-
-    #[test]
-    fn pause_after_a_failure_ends_after_an_hour() {
-        let (failure, now) = (LastFailure::default(), Instant::now());
-        failure.record(now);
-        assert_eq!(
-            [59, 60].map(|minutes| failure.is_recent(now + Duration::from_mins(minutes))),
-            [true, false]
-        );
     }
 }

@@ -9,12 +9,12 @@ use std::time::Duration;
 use sqlx::pool::PoolConnection;
 use sqlx::{Error, Pool, Transaction};
 
-use super::auto_prune::LastFailure;
 use super::context::FenceContext;
 use super::dialect::{Dialect, Request};
 use super::finish_on_drop::FinishOnDrop;
 use super::isolation::Isolation;
 use super::mark_table::{MarkTable, TABLE_FLOOR};
+use super::prune_pause::LastFailure;
 use super::raise::raise_mark;
 use super::transaction::{FencedTx, SqlClaim};
 use crate::error::FenceError;

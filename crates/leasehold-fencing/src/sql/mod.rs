@@ -28,6 +28,7 @@ mod mark_table;
 mod migrate;
 mod old_marks;
 mod prune;
+mod prune_pause;
 mod raise;
 mod routines;
 mod rows;
