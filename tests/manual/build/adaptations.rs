@@ -142,7 +142,7 @@ pub(crate) const RECIPES: &[Adaptation] = &[
         name: "child_processes",
         source: "docs/reference/child-processes.md",
         replacements: &[
-            ("lock: &Lock", "$, test_script: &str"),
+            ("client: &Client", "$, test_script: &str"),
             ("let script =", "let script = test_script; let _ ="),
         ],
     },

@@ -22,15 +22,15 @@ async fn wait_until_killed(mut process: TcpStream) {
 #[tokio::test]
 async fn a_lost_lock_ends_every_process_of_a_pipeline() {
     let store = Store::new();
-    let lock = store.client().lock("backup").unwrap();
+    let client = store.client();
     let (listener, command) = observed_command().await;
     let pipeline = format!("timeout --foreground 600 {command} | {command}");
     let lose_lock = async {
         let processes = [listener.accept().await.unwrap().0, listener.accept().await.unwrap().0];
-        assert!(store.delete("backup"));
+        assert!(store.delete("lock:backup"));
         processes
     };
-    let both = async { tokio::join!(back_up(&lock, &pipeline), lose_lock) };
+    let both = async { tokio::join!(back_up(&client, &pipeline), lose_lock) };
     let (result, processes) = in_time("the work is dropped", both).await;
     assert!(result.unwrap_err().to_string().contains("lost"));
     for process in processes {
@@ -40,11 +40,11 @@ async fn a_lost_lock_ends_every_process_of_a_pipeline() {
 
 #[tokio::test]
 async fn a_failed_pipeline_is_an_error_and_leaves_no_process() {
-    let lock = Store::new().client().lock("backup").unwrap();
+    let client = Store::new().client();
     let (listener, command) = observed_command().await;
     // The shell opens the connection before it continues, and the background process inherits it.
     let script = format!("{{ cat <&3 & }} {}; false | cat", command.replace("cat <", "3<"));
-    let error = in_time("the script ends", back_up(&lock, &script)).await.unwrap_err();
+    let error = in_time("the script ends", back_up(&client, &script)).await.unwrap_err();
     assert!(error.to_string().contains("exit status: 1"), "{error}");
     wait_until_killed(listener.accept().await.unwrap().0).await;
 }
