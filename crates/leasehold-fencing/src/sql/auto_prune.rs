@@ -102,6 +102,10 @@ async fn run_batch<DB: Dialect>(
 ) -> Result<(), Error> {
     let mut tx = connection.begin_with(AssertSqlSafe(DB::begin_without_waiting())).await?;
     let found = marks.find_after::<DB>(&mut tx, starts, NAMES_PER_START, MAX_DELETED).await?;
+    if found.is_empty() {
+        return tx.commit().await;
+    }
+    DB::prepare_to_write(&mut tx).await?;
     if let Some(deletion) = marks.deletion(marks.lock_named::<DB>(&mut tx, found).await?) {
         // The floor is usually high enough, and batches that leave it alone do not collide.
         if !deletion.is_below_floor::<DB>(&mut tx).await? {

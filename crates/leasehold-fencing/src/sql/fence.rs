@@ -137,7 +137,7 @@ const MAX_NAME_BYTES: usize = 1024;
 /// - That finds the old marks of random names, and of numbers that rise within a group. If 500 names that stay in use sort
 ///   before those numbers, call [`prune`](Self::prune) too.
 /// - A batch gives up if another transaction has a lock that it needs. In MySQL and MariaDB, it can wait for 1 s to
-///   create the scope's floor. In SQLite, it takes the write lock only to delete, and without WAL its commit waits for readers.
+///   create the scope's floor. In SQLite, it waits for the write lock as a claim does, but only if it has marks to delete.
 /// - A batch locks only the marks that it deletes, and the floors, which claims read without a lock. If the process freezes
 ///   during a batch, PostgreSQL ends its session after 5 s. The other databases treat it like any
 ///   [frozen transaction](crate::FencedTx#stale-holders).

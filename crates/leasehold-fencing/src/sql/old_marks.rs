@@ -92,14 +92,14 @@ impl OldMarks {
         self.lock(select, connection, limit).await
     }
 
-    /// Locks and returns those of `marks` that are still old.
+    /// Locks and returns those of `marks` that are still old. There must be at least one.
     pub(super) async fn lock_named<DB: Dialect>(
         &self,
         connection: &mut DB::Connection,
         marks: Vec<Row>,
     ) -> Result<Vec<Row>, Error> {
-        // SQLite has no row locks. It refuses the transaction's first write if the marks may have changed.
-        if marks.is_empty() || DB::SYNTAX.skip_locked.is_empty() {
+        // SQLite has no row locks. If a mark has been raised since it was read, the deletion's condition spares it.
+        if DB::SYNTAX.skip_locked.is_empty() {
             return Ok(marks);
         }
         let limit = marks.len();
@@ -218,10 +218,10 @@ impl Deletion<'_> {
         self.raise_floor::<DB>(connection, HIGHEST_FLOOR, self.floor).await
     }
 
-    /// Deletes the marks, which must be below the floor, and returns their number.
+    /// Deletes the marks that are still below the floor, which must have been raised. Returns their number.
     pub(super) async fn execute<DB: Dialect>(self, connection: &mut DB::Connection) -> Result<u64, Error> {
         let mut delete = with_names::<DB>(DB::delete_by_key(&self.marks.table), self.names)?;
-        // Without a condition on another column, MariaDB ignores the index hint.
+        // The condition is also needed in MariaDB, which ignores the index hint without one on another column.
         delete.push(&format!(" AND seq < {}", self.floor));
         delete.execute(connection).await
     }

@@ -148,6 +148,11 @@ pub trait Statements: Driver {
         async {}
     }
 
+    /// Called in such a transaction before its first write. Rows that it has read may have changed afterwards.
+    fn prepare_to_write(_: &mut Self::Connection) -> impl Future<Output = Result<(), Error>> + Send {
+        async { Ok(()) }
+    }
+
     /// Returns whether such a transaction has failed only because of another transaction.
     fn is_busy(error: &Error) -> bool;
 

@@ -195,6 +195,28 @@ async fn only_writer_of_sqlite_can_read_before_it_writes_while_marks_are_deleted
 }
 
 #[tokio::test]
+async fn other_writers_of_sqlite_do_not_stop_the_pruning() {
+    let Some((pool, _database)) = databases::sqlite().await else { return };
+    pool.insert("orders:old", 3000, 401).await;
+    raw_sql("INSERT INTO register (name, value) VALUES ('a', 0)").execute(&pool).await.unwrap();
+    let write = async {
+        loop {
+            raw_sql("UPDATE register SET value = value + 1").execute(&pool).await.unwrap();
+            sleep(Duration::from_millis(1)).await;
+        }
+    };
+    let claim = async {
+        for request in 0..10 {
+            SqliteFence::new("orders").claim(&pool, &pruning(&format!("orders:z{request}"))).await.unwrap();
+        }
+    };
+    tokio::select! {
+        () = write => unreachable!("the writer does not end"),
+        () = claim => assert_eq!(pool.count("orders:old").await, 0),
+    }
+}
+
+#[tokio::test]
 async fn pool_of_one_connection_keeps_working_while_another_session_has_locked_the_floor() {
     on_each_server!(|admin| {
         let warnings = Warnings::capture();

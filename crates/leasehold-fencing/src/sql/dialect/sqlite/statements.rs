@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use sqlx::pool::PoolConnection;
-use sqlx::{AssertSqlSafe, Error, SqlSafeStr, Sqlite, SqliteConnection, Transaction, query};
+use sqlx::{AssertSqlSafe, Error, SqlSafeStr, Sqlite, SqliteConnection, Transaction, query, raw_sql};
 
 use super::claim_file::ClaimFile;
 use super::transaction::SqliteGuardedTx;
@@ -87,9 +87,15 @@ impl Statements for Sqlite {
         Transaction::begin(connection, Some("BEGIN IMMEDIATE".into_sql_str())).await
     }
 
-    /// A deferred transaction takes the write lock at its first write. After a read, that ignores the busy timeout.
+    /// A deferred transaction does not take the write lock.
     fn begin_without_waiting() -> String {
         "BEGIN".to_owned()
+    }
+
+    /// Waits for the write lock, as the caller's claim and transaction do. An upgrade would not wait, but it fails after any
+    /// other write, so a busy database would never be pruned.
+    async fn prepare_to_write(connection: &mut SqliteConnection) -> Result<(), Error> {
+        raw_sql("COMMIT; BEGIN IMMEDIATE").execute(connection).await.map(drop)
     }
 
     fn is_busy(error: &Error) -> bool {
