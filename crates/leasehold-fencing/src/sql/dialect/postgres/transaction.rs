@@ -182,8 +182,8 @@ mod tests {
 
     #[tokio::test]
     async fn no_statement_passes_if_sqlx_awaits_before_it_queues_the_transaction() {
-        let Some(server) = leasehold_testdb::server::POSTGRES.get() else { return };
-        let mut connection = PgConnection::connect(&server.url).await.unwrap();
+        let Some((pool, _database)) = leasehold_testdb::databases::postgres().await else { return };
+        let mut connection = pool.acquire().await.unwrap().detach();
         let panic =
             catch_unwind(AssertUnwindSafe(|| queue_transaction(&mut connection, begin_after_an_await)));
         assert!(panic.unwrap_err().downcast_ref::<&str>().unwrap().contains("version of sqlx"));
