@@ -55,7 +55,7 @@ impl<DB: Dialect> SqlFence<DB> {
         let Some(prefix) = self.prefix_to_prune(token) else { return Some(connection) };
         let marks = self.old_marks(AGE, prefix.to_owned());
         let starts = starts(token.resource(), prefix.len());
-        let (result, connection) = FinishOnDrop::new(async move {
+        let (result, connection) = FinishOnDrop::with_locks::<DB>(async move {
             let result = run_batch::<DB>(&mut connection, &marks, starts).await;
             DB::restore_lock_timeout(&mut connection).await;
             // The ping also sends the rollback that sqlx has queued.
@@ -63,11 +63,15 @@ impl<DB: Dialect> SqlFence<DB> {
             (result, is_usable.then_some(connection))
         })
         .await;
-        if let Err(error) = result
-            && !DB::is_busy(&error)
-        {
-            self.last_prune_failure.record(Instant::now());
-            warn_once(prefix, &error);
+        match result {
+            Ok(()) => {}
+            Err(error) if DB::is_busy(&error) => {
+                tracing::debug!(prefix, "old marks were not pruned, because another transaction has a lock");
+            }
+            Err(error) => {
+                self.last_prune_failure.record(Instant::now());
+                warn_once(prefix, &error);
+            }
         }
         connection
     }

@@ -136,8 +136,9 @@ const MAX_NAME_BYTES: usize = 1024;
 ///   groups of `orders:eu-7/a1` are `orders:`, `orders:eu-`, `orders:eu-7/` and `orders:eu-7/a`.
 /// - That finds the old marks of random names, and of numbers that rise within a group. If 500 names that stay in use sort
 ///   before those numbers, call [`prune`](Self::prune) too.
-/// - A batch gives up if another transaction has a lock that it needs. In MySQL and MariaDB, it can wait for 1 s to
-///   create the scope's floor. In SQLite, it waits for the write lock as a claim does, but only if it has marks to delete.
+/// - A batch gives up if another transaction has a lock that it needs, and logs that at the `debug` level. In MySQL and
+///   MariaDB, it can wait for 1 s to create the scope's floor. In SQLite, it waits for the write lock as a claim does, but
+///   only if it has marks to delete.
 /// - A batch locks only the marks that it deletes, and the floors, which claims read without a lock. If the process freezes
 ///   during a batch, PostgreSQL ends its session after 5 s. The other databases treat it like any
 ///   [frozen transaction](crate::FencedTx#stale-holders).
@@ -214,7 +215,8 @@ impl<DB: Dialect> SqlFence<DB> {
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, the mark may have been raised, but no transaction stays open.
+    /// If the future is dropped, the mark may have been raised, but no transaction stays open. In PostgreSQL, MySQL and MariaDB,
+    /// a task ends that transaction. As with one of sqlx, a current-thread runtime does so only inside `block_on`.
     ///
     /// # Examples
     ///

@@ -3,6 +3,10 @@
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use tokio::runtime::Handle;
+
+use super::dialect::Dialect;
+
 /// A future that finishes in the background if it is dropped. Its output is dropped there, which rolls
 /// back a transaction.
 ///
@@ -10,7 +14,10 @@ use std::task::{Context, Poll};
 /// pool inside a transaction (MySQL, and PostgreSQL before sqlx 0.9.1). Its next user then writes into
 /// that transaction, claims included, and nothing is committed. A MySQL connection that was preparing a
 /// statement may never return.
-pub(super) struct FinishOnDrop<T: Send + 'static>(Option<Work<T>>);
+pub(super) struct FinishOnDrop<T: Send + 'static> {
+    work: Option<Work<T>>,
+    prefers_thread: bool,
+}
 
 type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
@@ -18,7 +25,15 @@ impl<T: Send + 'static> FinishOnDrop<T> {
     /// `work` must already own its connection, so that a cancelled call does not keep waiting for the
     /// pool.
     pub(super) fn new(work: impl Future<Output = T> + Send + 'static) -> Self {
-        Self(Some(Box::pin(work)))
+        Self { work: Some(Box::pin(work)), prefers_thread: false }
+    }
+
+    /// Like [`new`](Self::new), for work that takes locks in the database.
+    ///
+    /// A current-thread runtime runs no task between two calls of `block_on`, so a task would keep those locks until the
+    /// next call. The work therefore finishes on a thread, if its driver can make progress there.
+    pub(super) fn with_locks<DB: Dialect>(work: impl Future<Output = T> + Send + 'static) -> Self {
+        Self { work: Some(Box::pin(work)), prefers_thread: !DB::NEEDS_RUNTIME }
     }
 }
 
@@ -26,10 +41,10 @@ impl<T: Send + 'static> Future for FinishOnDrop<T> {
     type Output = T;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
-        let Some(work) = &mut self.0 else { return Poll::Pending };
+        let Some(work) = &mut self.work else { return Poll::Pending };
         let poll = work.as_mut().poll(context);
         if poll.is_ready() {
-            self.0 = None;
+            self.work = None;
         }
         poll
     }
@@ -37,16 +52,23 @@ impl<T: Send + 'static> Future for FinishOnDrop<T> {
 
 impl<T: Send + 'static> Drop for FinishOnDrop<T> {
     fn drop(&mut self) {
-        let Some(work) = self.0.take() else { return };
-        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
-            drop(runtime.spawn(work));
-        } else {
-            // The sockets and timers of sqlx's other runtimes work on any thread. If no thread can be started, the work
-            // is cancelled, because a destructor must neither block nor panic.
-            let thread = std::thread::Builder::new().name("leasehold-sql".to_owned());
-            drop(thread.spawn(|| drop(pollster::block_on(work))));
+        let Some(work) = self.work.take() else { return };
+        match Handle::try_current().ok() {
+            Some(runtime) if !self.prefers_thread => drop(runtime.spawn(work)),
+            // Without tokio, sqlx uses a runtime whose sockets and timers work on any thread.
+            runtime => finish_on_thread(work, runtime),
         }
     }
+}
+
+/// If no thread can be started, the work is cancelled, because a destructor must neither block nor panic.
+fn finish_on_thread<T: Send + 'static>(work: Work<T>, runtime: Option<Handle>) {
+    let thread = std::thread::Builder::new().name("leasehold-sql".to_owned());
+    drop(thread.spawn(move || {
+        // sqlx spawns a task to return the connection to its pool.
+        let _context = runtime.as_ref().map(Handle::enter);
+        drop(pollster::block_on(work));
+    }));
 }
 
 #[cfg(test)]

@@ -127,8 +127,9 @@ impl<DB: Dialect> SqlFence<DB> {
         let mut next = Some(prefix.clone());
         let marks = self.old_marks(age, prefix);
         while let Some(after) = next {
+            let batch = run_batch(pool.acquire().await?, marks.clone(), after);
             let count;
-            (count, next) = FinishOnDrop::new(run_batch(pool.acquire().await?, marks.clone(), after)).await?;
+            (count, next) = FinishOnDrop::with_locks::<DB>(batch).await?;
             total += count;
         }
         Ok(total)

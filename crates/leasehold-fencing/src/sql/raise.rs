@@ -48,7 +48,7 @@ pub(super) async fn raise_mark<DB: Dialect>(
         let context = context.clone();
         let request = request.clone();
         // A cancelled attempt runs to its end, so even callers that never wait long get a frozen holder removed.
-        let attempt = FinishOnDrop::new(async move {
+        let attempt = FinishOnDrop::with_locks::<DB>(async move {
             let _permit = permit;
             attempt(connection, &context, &request, wait, is_first).await
         });

@@ -122,7 +122,8 @@ impl<DB: Dialect> SqlClaim<DB> {
             for request in &owned {
                 DB::yield_to_claims(request).await;
             }
-            let begin = FinishOnDrop::new(async move { DB::begin_fenced(connection, &owned).await });
+            let begin =
+                FinishOnDrop::with_locks::<DB>(async move { DB::begin_fenced(connection, &owned).await });
             let Begun { tx, marks } = begin.await.map_err(FenceError::Store)?;
             match marks {
                 Ok(marks) if marks.iter().all(Option::is_some) => {

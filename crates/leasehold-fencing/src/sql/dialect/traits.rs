@@ -48,6 +48,9 @@ pub trait Statements: Driver {
     /// The syntax of the statements that all databases share.
     const SYNTAX: Syntax;
 
+    /// Whether the driver's calls make progress only while their runtime is running.
+    const NEEDS_RUNTIME: bool = true;
+
     /// How long the first attempt of a claim waits for the mark, and the most that later ones wait. Each waits twice
     /// as long as the previous one.
     const CLAIM_WAITS: RangeInclusive<Duration> = Duration::MAX..=Duration::MAX;

@@ -14,6 +14,7 @@ use sqlx::{AssertSqlSafe, Executor, FromRow, MySqlPool, Pool, query_scalar, raw_
 use tokio::time::{sleep, timeout};
 
 use super::prune::{accepts, days_ago};
+use crate::support::cancel::cancel_after;
 use crate::support::warnings::Warnings;
 
 /// Less than MySQL's default lock timeout.
@@ -124,7 +125,8 @@ async fn claim_begin_all_and_a_sequential_begin_also_prune() {
 #[tokio::test]
 async fn only_the_first_transaction_of_a_hold_prunes() {
     let Some((pool, _database)) = databases::sqlite().await else { return };
-    let (fence, token) = (SqliteFence::new("orders"), pruning("orders:new"));
+    let fence = SqliteFence::new("orders");
+    let token = pruning("orders:new");
     fence.claim(&pool, &token).await.unwrap();
     pool.insert("orders:old", 1, 401).await;
     fence.begin(&pool, &token).await.unwrap().commit().await.unwrap();
@@ -176,6 +178,29 @@ async fn program_that_is_idle_between_calls_of_block_on_leaves_no_lock() {
         tokio::task::spawn_blocking(|| drop(idle_program)).await.unwrap();
         assert_eq!((pruned.unwrap().unwrap(), left), (1, 0));
     });
+}
+
+#[tokio::test]
+async fn program_that_is_idle_after_a_cancelled_call_leaves_no_lock_in_sqlite() {
+    let Some((admin, _database)) = databases::sqlite().await else { return };
+    let other_program = tokio::runtime::Handle::current();
+    let program = tokio::task::spawn_blocking(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let pool = runtime.block_on(pool_of(1, &admin));
+        for polls in 1.. {
+            let token = pruning(&format!("orders:{polls}"));
+            let fence = SqliteFence::new("orders");
+            let call = async { drop(fence.begin(&pool, &token).await.unwrap()) };
+            let has_ended = runtime.block_on(cancel_after(call, polls)).is_some();
+
+            // This needs the write lock, and leaves a mark for the next batch.
+            other_program.block_on(admin.insert(&format!("orders:old{polls}:"), 1, 401));
+            if has_ended {
+                return;
+            }
+        }
+    });
+    program.await.unwrap();
 }
 
 #[tokio::test]

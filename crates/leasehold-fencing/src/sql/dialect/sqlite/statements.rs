@@ -38,6 +38,9 @@ impl Statements for Sqlite {
         column_types: ["INTEGER NOT NULL DEFAULT -1", "BLOB NOT NULL DEFAULT x''"],
     };
 
+    /// Each connection has a thread of its own.
+    const NEEDS_RUNTIME: bool = false;
+
     async fn table_exists(connection: &mut SqliteConnection, table: &MarkTable) -> Result<bool, Error> {
         let probe = query(AssertSqlSafe(format!("SELECT 1 FROM {table} LIMIT 0"))).persistent(false);
         probe_succeeded(probe.execute(connection).await)
