@@ -47,3 +47,22 @@ async fn two_instances_follow_changes_during_a_run_and_an_outage() {
     assert_eq!(RUNS.take(), ["01:00", "02:00", "03:30", "04:45", "05:45"]);
     assert!(new_lock().job_status().await.unwrap().is_none());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_during_a_change_lets_the_run_finish_and_keeps_the_job() {
+    let schedule = |expression| Some(Schedule::new(expression, "UTC").unwrap());
+    let store = Store::new();
+    let client = store.client();
+    let (changes, schedules) = watch::channel(schedule("0 1-9 * * *"));
+    let instance = tokio::spawn(follow(client.lock("export").unwrap(), schedules));
+
+    sleep(Duration::from_mins(65)).await;
+    changes.send(schedule("30 3-9 * * *")).unwrap();
+    sleep(Duration::from_mins(1)).await;
+    client.close_within(Duration::from_mins(20)).await;
+
+    instance.await.unwrap().unwrap();
+    assert_eq!(RUNS.take(), ["01:00"]);
+    let status = store.client().lock("export").unwrap().job_status().await.unwrap().unwrap();
+    assert!(status.last_success().is_some());
+}

@@ -48,3 +48,21 @@ async fn a_failed_pipeline_is_an_error_and_leaves_no_process() {
     assert!(error.to_string().contains("exit status: 1"), "{error}");
     wait_until_killed(listener.accept().await.unwrap().0).await;
 }
+
+#[tokio::test]
+async fn a_shutdown_ends_every_process_of_a_pipeline() {
+    let client = Store::new().client();
+    let (listener, command) = observed_command().await;
+    let pipeline = format!("{command} | {command}");
+    let shut_down = async {
+        let processes = [listener.accept().await.unwrap().0, listener.accept().await.unwrap().0];
+        client.close_within(Duration::from_millis(100)).await;
+        processes
+    };
+    let both = async { tokio::join!(back_up(&client, &pipeline), shut_down) };
+    let (result, processes) = in_time("the work is dropped", both).await;
+    assert!(result.is_err());
+    for process in processes {
+        wait_until_killed(process).await;
+    }
+}
