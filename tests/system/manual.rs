@@ -104,7 +104,7 @@ fn every_program_that_shuts_down_handles_term() {
     assert!(count >= 3, "only {count} programs were found");
 }
 
-/// Returns how many of 20 requests are served, while a batch job keeps `batch_calls` calls under way on the same permits.
+/// Returns how many of 20 requests are served, while a batch job keeps `batch_calls` calls in progress on the same permits.
 async fn requests_served_behind_a_batch(size: u32, batch_calls: u32) -> usize {
     let store = Store::new();
     let [batch, web] = [(); 2].map(|()| store.client().semaphore("account", size).unwrap());

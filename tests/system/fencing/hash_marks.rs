@@ -116,7 +116,8 @@ async fn a_new_mark_is_a_hash_only_if_the_server_could_evict_a_string_with_an_ex
     for (policy, expiring) in [("noeviction", "string"), ("volatile-lru", "hash"), ("allkeys-lru", "hash")] {
         run(&mut admin, &["CONFIG", "SET", "maxmemory-policy", policy]).await;
         let fence = fence(&server, "orders").await;
-        let (recent, plain) = (order_token(HOUR, 1), token("orders:1", 7, 1));
+        let recent = order_token(HOUR, 1);
+        let plain = token("orders:1", 7, 1);
         for (fence, token, form) in [
             (fence.clone(), &recent, expiring),
             (fence.clone().keep_marks(HOUR), &plain, expiring),
@@ -166,7 +167,8 @@ async fn a_new_mark_survives_eviction_and_a_restart_and_refuses_a_stale_token() 
     let Some(servers) = Replicated::builder().nodes(nodes).start().await else { return };
     let primary = servers.primary();
     let mut admin = primary.admin().await;
-    let (stale, valid) = (order_token(HOUR, 1), order_token(Duration::ZERO, 2));
+    let stale = order_token(HOUR, 1);
+    let valid = order_token(Duration::ZERO, 2);
     let claim = fence(primary, "orders").await.claim(&valid, "mark").await.unwrap();
     run(&mut admin, &["SET", "cached", "x", "EX", "3600"]).await;
 
@@ -191,7 +193,7 @@ async fn the_replay_of_the_append_only_file_keeps_a_mark_whose_first_expiry_has_
     let mut admin = server.admin().await;
     let ours = order_token(HOUR, 1).to_string();
     let soon = ["50", "FIELDS", "1", FIELD];
-    // The server's clock stands still during a transaction, so the field cannot expire before the script.
+    // The server's clock does not advance during a transaction, so the field cannot expire before the script.
     run(&mut admin, &["MULTI"]).await;
     for key in ["permanent", "renewed"] {
         run(&mut admin, &["HSET", key, FIELD, &ours]).await;

@@ -27,7 +27,8 @@ mod tests {
 
     #[test]
     fn pause_after_a_failure_ends_after_an_hour() {
-        let (failure, now) = (LastFailure::default(), Instant::now());
+        let failure = LastFailure::default();
+        let now = Instant::now();
         failure.record(now);
         assert_eq!(
             [59, 60].map(|minutes| failure.is_recent(now + Duration::from_mins(minutes))),

@@ -182,7 +182,8 @@ async fn marks_can_be_kept_for_the_longest_duration() {
 #[tokio::test]
 async fn a_fence_that_keeps_its_marks_removes_an_expiry_without_the_permission_for_persist() {
     let server = Server::builder().dedicated().acl("~* +@all -persist").start().await;
-    let (fence, ours) = (fence_at(&server.url(), "stock").await, token("stock", 7, 1));
+    let fence = fence_at(&server.url(), "stock").await;
+    let ours = token("stock", 7, 1);
     fence.clone().keep_marks(Duration::from_secs(60)).claim(&ours, "mark").await.unwrap();
     fence.keep_marks(Duration::MAX).claim(&ours, "mark").await.unwrap();
     assert_eq!(server.admin().await.call(&["TTL", "mark"]).await.int(), -1);

@@ -197,7 +197,8 @@ impl ScheduledRun {
         // No caller receives a failure, so it is an error unless a retry follows.
         let is_expected = guard.record.stop().is_requested_directly() || self.is_retried(&end);
         let level = if is_expected { Level::WARN } else { Level::ERROR };
-        let (lock, attempt) = (slot.0.lock.clone(), attempt.clone());
+        let lock = slot.0.lock.clone();
+        let attempt = attempt.clone();
         log(&lock, &attempt, &self.run.finish(end).await, level);
     }
 
