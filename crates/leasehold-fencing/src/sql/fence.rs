@@ -216,7 +216,7 @@ impl<DB: Dialect> SqlFence<DB> {
     /// # Cancel safety
     ///
     /// If the future is dropped, the mark may have been raised, but no transaction stays open. In PostgreSQL, MySQL and MariaDB,
-    /// a task ends that transaction. As with one of sqlx, a current-thread runtime does so only inside `block_on`.
+    /// a task ends that transaction. A current-thread runtime runs that task only inside `block_on`, as it does sqlx's own rollback.
     ///
     /// # Examples
     ///

@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use tokio::runtime::Handle;
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::dialect::Dialect;
 
@@ -16,7 +16,7 @@ use super::dialect::Dialect;
 /// statement may never return.
 pub(super) struct FinishOnDrop<T: Send + 'static> {
     work: Option<Work<T>>,
-    prefers_thread: bool,
+    avoids_idle_runtime: bool,
 }
 
 type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -25,15 +25,15 @@ impl<T: Send + 'static> FinishOnDrop<T> {
     /// `work` must already own its connection, so that a cancelled call does not keep waiting for the
     /// pool.
     pub(super) fn new(work: impl Future<Output = T> + Send + 'static) -> Self {
-        Self { work: Some(Box::pin(work)), prefers_thread: false }
+        Self { work: Some(Box::pin(work)), avoids_idle_runtime: false }
     }
 
     /// Like [`new`](Self::new), for work that takes locks in the database.
     ///
     /// A current-thread runtime runs no task between two calls of `block_on`, so a task would keep those locks until the
-    /// next call. The work therefore finishes on a thread, if its driver can make progress there.
+    /// next call. On such a runtime, the work therefore finishes on a thread, if its driver can make progress there.
     pub(super) fn with_locks<DB: Dialect>(work: impl Future<Output = T> + Send + 'static) -> Self {
-        Self { work: Some(Box::pin(work)), prefers_thread: !DB::NEEDS_RUNTIME }
+        Self { work: Some(Box::pin(work)), avoids_idle_runtime: !DB::NEEDS_RUNTIME }
     }
 }
 
@@ -53,10 +53,14 @@ impl<T: Send + 'static> Future for FinishOnDrop<T> {
 impl<T: Send + 'static> Drop for FinishOnDrop<T> {
     fn drop(&mut self) {
         let Some(work) = self.work.take() else { return };
-        match Handle::try_current().ok() {
-            Some(runtime) if !self.prefers_thread => drop(runtime.spawn(work)),
-            // Without tokio, sqlx uses a runtime whose sockets and timers work on any thread.
-            runtime => finish_on_thread(work, runtime),
+        let can_be_idle = |runtime: &Handle| runtime.runtime_flavor() == RuntimeFlavor::CurrentThread;
+        match Handle::try_current() {
+            Ok(runtime) if self.avoids_idle_runtime && can_be_idle(&runtime) => {
+                finish_on_thread(work, Some(runtime));
+            }
+            Ok(runtime) => drop(runtime.spawn(work)),
+            // The sockets and timers of sqlx's other runtimes work on any thread.
+            Err(_) => finish_on_thread(work, None),
         }
     }
 }
