@@ -23,7 +23,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let builder = || Client::builder(&cluster.url()).prefix(cluster.prefix()).lease(LEASE);
     let client = builder().connect().await?;
     let rival = builder().connect().await?;
-    println!("connected to a {} with {} primaries", client.topology(), client.primaries().await?.len());
+    println!("connected to a {}", client.topology());
 
     let lock = client.lock("lock:import")?;
     let primary = cluster.primary_of(lock.name()).await;

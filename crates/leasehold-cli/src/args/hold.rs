@@ -44,8 +44,8 @@ pub(crate) struct HoldOptions {
     /// Length of the lease, such as 5m
     ///
     /// The server frees the lock if it is not renewed for this long. On a server with replicas, the default grows to 60s
-    /// after 10s, so that a job survives a failover. A scheduled job gets that at its start, unless it is due again within
-    /// two minutes. [default: 30s, but `acquire` has no default]
+    /// after 10s, so that a job survives a failover. A job with a schedule or a period gets 60s from its start, unless it is
+    /// due again within two minutes. [default: 30s, but `acquire` has no default]
     #[arg(
         long, value_name = "TIME", value_parser = parse_hold_time, env = "LEASEHOLD_TTL", hide_env_values = true,
         help_heading = "Lock"

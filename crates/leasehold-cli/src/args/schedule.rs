@@ -128,7 +128,7 @@ pub(crate) struct Retries {
 /// the server has no record of the job yet, the job first runs at the next occurrence.
 ///
 /// If `cron` or its machine dies during a run that has an attempt left, another machine repeats that run before any later
-/// occurrence. It gives up --max-lateness after the following occurrence was due.
+/// occurrence. The run is lost once the following occurrence is more than --max-lateness overdue.
 ///
 /// Wrong credentials or a missing COMMAND make `cron` exit only when it starts. If an error occurs later, `cron` logs it
 /// and tries again. While the job's program is missing, this machine leaves the attempts to the others. If none of

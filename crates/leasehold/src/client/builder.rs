@@ -129,8 +129,10 @@ impl<C> ClientBuilder<C> {
 
     /// Sets the lease of this client's locks. 200 ms to 24 h.
     ///
-    /// The default is 30 s. On a server with replicas, it grows to 60 s once a hold has lasted 10 s or has
-    /// started an [attempt](crate::Lock::once), so that the hold survives a failover.
+    /// The default is 30 s. On a server with replicas, it grows to 60 s once a hold has lasted 10 s, so that the hold
+    /// survives a failover. It also grows when an [attempt](crate::Lock::once) starts, unless the job is due again within two
+    /// minutes, or its slot is named and has unlimited attempts.
+    ///
     /// A lease that you set never grows. "Leases and failovers" in the manual has the other exceptions.
     pub fn lease(mut self, lease: Duration) -> Self {
         self.options.defaults.lease = lease;
