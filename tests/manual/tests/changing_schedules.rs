@@ -61,7 +61,8 @@ async fn a_shutdown_during_a_change_lets_the_run_finish_and_keeps_the_job() {
     sleep(Duration::from_mins(1)).await;
     client.close_within(Duration::from_mins(20)).await;
 
-    instance.await.unwrap().unwrap();
+    let new_loop = instance.await.unwrap();
+    assert_eq!(new_loop.unwrap_err().kind(), leasehold::ErrorKind::Closed);
     assert_eq!(RUNS.take(), ["01:00"]);
     let status = store.client().lock("export").unwrap().job_status().await.unwrap().unwrap();
     assert!(status.last_success().is_some());
