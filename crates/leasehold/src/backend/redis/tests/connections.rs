@@ -230,7 +230,9 @@ fn refused_subscription_is_noticed_on_a_busy_thread() {
 async fn a_burst_of_push_messages_is_delivered_whole() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
-    let mut client = Client::new(&server).await;
+    // Under emulation, the burst can take minutes. The check at each ping would close the connection as idle or broken.
+    let config = NodeConfig { push_ping_interval: Duration::from_hours(1), ..NodeConfig::default() };
+    let mut client = Client::connect(server.url(), server.prefix(), config).await.unwrap();
     client.ensure_subscribed().await;
     client.discard_pushes();
     let channel = client.channel(&server);
